@@ -177,24 +177,18 @@ class Generator:
         await writer.put(path, value, parents=True)
         got = Deliveries()
         close = await got.watch(addresses, path, count, library=bool(job["library"]), writer=writer)
-        last: list[float] = []
-        first: list[float] = []
-        wrote: list[float] = []
+        for _ in range(FANOUT_WARM_UP):
+            await got.round(writer, path, value, count)
+            await asyncio.sleep(FANOUT_PAUSE_S)
+        seen: list[tuple[float, float, float]] = []
         before = Snap(_pids(job))
-        until = time.perf_counter() + float(str(job["measure_s"]))
-        rounds = -FANOUT_WARM_UP
-        while time.perf_counter() < until or rounds <= 0:
-            if rounds == 0:
-                last, first, wrote = [], [], []
-                before = Snap(_pids(job))
-            seen = await got.round(writer, path, value, count)
-            first.append(seen[0])
-            last.append(seen[1])
-            wrote.append(seen[2])
-            rounds += 1
+        while not seen or time.perf_counter() < before.at + float(str(job["measure_s"])):
+            seen.append(await got.round(writer, path, value, count))
             await asyncio.sleep(FANOUT_PAUSE_S)
         after = Snap(_pids(job))
         await close()
+        rounds = len(seen)
+        first, last, wrote = map(list, zip(*seen, strict=True))
         return {
             **before.until(after, rounds * count),
             **spread_of(last),
