@@ -143,7 +143,7 @@ class Ours:
         """Return one round of one load."""
         nodes, generator = self._nodes, self._generator
         if load.subject == "watch":
-            wanted = fanout.Fanout(load.outstanding)
+            wanted = fanout.Fanout(load.outstanding, load.door)
             return fanout.run_fanout(generator, nodes, wanted, seconds=seconds)[0]
         loop = workloads.Loop(load.subject, load.outstanding, load.connections or 1, load.door)
         found = workloads.run_loop(generator, nodes, loop, seconds=seconds, warm_s=WARM_S)
@@ -185,7 +185,7 @@ class Theirs:
     def _drive(self, load: Load, seconds: float) -> Measure:
         peer = self._peer
         if load.subject == "watch":
-            return peer.fanout(load.outstanding, seconds)
+            return peer.fanout(load.outstanding, seconds, door=load.door)
         return peer.loop(
             PEER_WORKLOADS[load.subject],
             load.outstanding,

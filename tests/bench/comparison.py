@@ -45,7 +45,9 @@ class Comparison:
 
     @property
     def is_met(self) -> bool:
-        """Tell whether we reach the goal."""
+        """Tell whether we reach the goal, with no request of ours failed."""
+        if OURS in self.summaries and self.summaries[OURS].errors:
+            return False
         return self.row.is_met(self.of(OURS), self.best[1] if self.best else None)
 
     def as_dict(self) -> dict[str, object]:

@@ -165,9 +165,10 @@ class Driven(ABC):
         )
         return self._measure(answer, float(str(answer["per_s"])))
 
-    def fanout(self, watchers: int, seconds: float) -> Measure:
-        """Return one round of a watch fan-out."""
-        answer = self.load("watch", "-n", watchers, "-dur", seconds)
+    def fanout(self, watchers: int, seconds: float, *, door: str) -> Measure:
+        """Return one round of a watch fan-out; the writer is where the watchers are."""
+        addresses = [self.address_of(door)]
+        answer = self.load("watch", "-n", watchers, "-dur", seconds, addresses=addresses)
         rate = float(str(answer["rounds"])) * watchers / float(str(answer["secs"]))
         return self._measure(answer, rate)
 

@@ -18,7 +18,7 @@ class Fanout:
 
     watchers: int
     door: str = "leader"
-    """leader, follower, or all: spread over the nodes."""
+    """Where they and the writer are: leader, follower, or all (spread; the writer at the leader)."""
     library: bool = False
     """Whether the client library receives; else bare connections, which cost the machine less."""
 
@@ -42,11 +42,11 @@ def run_fanout(
     generator: LoadGenerator, nodes: Nodes, fanout: Fanout, *, seconds: float
 ) -> tuple[Measure, float]:
     """Return the times to the last delivery, and the median time to the first."""
-    leader = nodes.door("leader")
+    door = nodes.door("leader" if fanout.door == "all" else fanout.door)
     answer = generator.run(
         "fanout",
-        addresses=nodes.addresses if fanout.door == "all" else [nodes.door(fanout.door)],
-        writer_at=[leader],
+        addresses=nodes.addresses if fanout.door == "all" else [door],
+        writer_at=[door],
         watchers=fanout.watchers,
         library=fanout.library,
         measure_s=seconds,

@@ -8,8 +8,6 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import Enum
 
-from tests.bench.workloads import TITLES
-
 
 class Figure(Enum):
     """What is read off a measurement."""
@@ -77,21 +75,14 @@ def _rates(title: str, workload: str, goals: dict[int, float]) -> list[Row]:
     return [Row(title, Load(workload, w), Figure.RATE, times=times) for w, times in goals.items()]
 
 
-def _variants(suffix: str, load: Load, workloads: tuple[str, ...]) -> list[Row]:
-    """Return rows that differ from the plain ones in how the services are reached."""
+def _variants(suffix: str, load: Load, *, goals_at: int = 64) -> list[Row]:
+    """Return every plain row of `goals_at` outstanding, with its goal, under another load."""
     return [
-        Row(
-            f"{TITLES[workload]}, {suffix}",
-            replace(load, subject=workload),
-            Figure.RATE,
-            times=_TIMES[workload],
-        )
-        for workload in workloads
+        replace(row, title=f"{row.title}, {suffix}", load=replace(load, subject=row.load.subject))
+        for row in LOOP_ROWS
+        if row.load.outstanding == goals_at
     ]
 
-
-_TIMES = {"write": 2.0, "churn": 1.5, "read": 1.5, "local": 1.2, "lock": 4.0}
-"""What the variants are held to: the same as the plain rows at 64 outstanding."""
 
 LOOP_ROWS: list[Row] = [
     *_rates("durable write", "write", {1: 1.2, 16: 2.0, 64: 2.0, 256: 2.0}),
@@ -101,20 +92,22 @@ LOOP_ROWS: list[Row] = [
     *_rates("local read", "local", {1: 1.5, 64: 1.2, 256: 1.2}),
     *_rates("lock + unlock cycle", "lock", {1: 1.5, 64: 4.0, 256: 4.0}),
 ]
-_ALL = ("write", "churn", "read", "local", "lock")
-_MOST = ("write", "read", "local", "lock")
-_BASIC = ("write", "read", "local")
 IDLE_SESSIONS = 10_000
 VARIANT_ROWS: list[Row] = [
-    *_variants("64 connections", Load("", 64, 64), _ALL),
-    *_variants("1,000 connections", Load("", 1_000, 1_000), _MOST),
-    *_variants("through a follower", Load("", 64, door="follower"), _BASIC),
+    *_variants("64 connections", Load("", 64, 64)),
+    *_variants("1,000 connections", Load("", 1_000, 1_000), goals_at=256),
+    *_variants("through a follower", Load("", 64, door="follower")),
 ]
 AMONG_SESSIONS_ROWS: list[Row] = _variants(
-    "10,000 idle sessions", Load("", 64, idle_sessions=IDLE_SESSIONS), _BASIC
+    "10,000 idle sessions", Load("", 64, idle_sessions=IDLE_SESSIONS)
 )
 FANOUT_ROWS: list[Row] = [
-    Row("last of N watchers, p50", Load("watch", 1_000), Figure.P50, times=0.5)
+    Row(f"last of N watchers, p50{suffix}", load, Figure.P50, times=0.5)
+    for suffix, load in (
+        ("", Load("watch", 1_000)),
+        (", through a follower", Load("watch", 1_000, door="follower")),
+        (", 10,000 idle sessions", Load("watch", 1_000, idle_sessions=IDLE_SESSIONS)),
+    )
 ]
 SINGLE_ROWS: list[Row] = [
     Row("outage after kill -9 of the leader", Load("kill"), Figure.SECONDS, bound=0.3),

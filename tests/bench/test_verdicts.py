@@ -106,6 +106,24 @@ def test_a_bound_holds_whatever_the_peers_do() -> None:
     assert not compared(row, 0.4, etcd=5.0).is_met
 
 
+@pytest.mark.parametrize(("failing", "is_met"), [(OURS, False), ("etcd", True)])
+def test_no_goal_is_met_while_our_requests_fail(failing: str, is_met: bool) -> None:
+    comparison = compared(LOOP_ROWS[0], 900, etcd=100)
+    comparison.summaries[failing] = Summary.of([Measure(1, 1, 1, errors=1)])
+    assert comparison.is_met == is_met
+
+
+@pytest.mark.parametrize(
+    ("way", "read_times"),
+    [("64 connections", 1.5), ("1,000 connections", 2), ("a follower", 1.5), ("sessions", 1.5)],
+)
+def test_every_workload_is_compared_in_every_way(way: str, read_times: float) -> None:
+    rows = [row for row in (*VARIANT_ROWS, *AMONG_SESSIONS_ROWS) if row.title.endswith(way)]
+    rates = {row.load.subject: row.times for row in rows if row.figure is Figure.RATE}
+    assert rates == {"write": 2, "churn": 1.5, "read": read_times, "local": 1.2, "lock": 4}
+    assert [row.load.subject for row in rows if row.figure is Figure.P99] == ["write"]
+
+
 def test_rounds_come_to_medians_and_a_range() -> None:
     rounds = [Measure(rate, 1, 2, {"leader": cost}) for rate, cost in ((10, 5), (30, 1), (20, 3))]
     summary = Summary.of(rounds)
