@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import os
 import time
+from contextlib import ExitStack
 
 import pytest
 
 from coordsvc.base import limits
+from coordsvc.base.vocabulary import codes, ops
 from coordsvc_client import connect
 from tests.bench.proc import rss_bytes
 from tests.integration.cluster import Cluster
@@ -17,11 +19,28 @@ from tests.integration.raw import Raw
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 LOAD_BYTES = 120 * limits.MIB
 CLIENTS = 300
-WATCHES = 100
+WATCHES = 10
 KEPT = limits.HISTORY_BYTES_MAX + limits.LOG_BYTES_KEPT_BEHIND + 24 * limits.MIB
 """What a node may go on holding: history, log entries, and what the allocator does not return."""
 SETTLE_S = 60.0
 """A snapshot under way holds what it has yet to write; after it the holes are given back."""
+
+
+def rss_with_a_crowd(address: str, pid: int) -> int:
+    """Return a node's resident bytes while many clients watch; they are gone afterwards."""
+    with ExitStack() as sockets:
+        crowd = []
+        for _ in range(CLIENTS):
+            each = sockets.enter_context(Raw(address))
+            # At once, or a node hangs up; and with a session that outlasts the coming of the rest.
+            each.hello(timeout_ms=limits.SESSION_TIMEOUT_MS_MAX)
+            for _ in range(WATCHES):
+                assert each.ask(ops.WATCH, "/big", ops.WATCH_SUBTREE, 0, False)[1] == codes.OK
+            crowd.append(each)
+        peak = rss_bytes(pid)
+        for each in crowd:
+            assert each.ask(ops.CLOSE)[1] == codes.OK
+    return peak
 
 
 @pytest.mark.parametrize("kib", [512, 200, 60, 20])  # beyond the allocator's threshold, and not
@@ -35,17 +54,9 @@ async def test_memory_returns_after_load(tmp_path, kib):
             start = rss_bytes(pid)
             for number in range(LOAD_BYTES // len(value)):
                 await client.put(f"/big/{number}", value)
-            address = cluster.plans[0].client_address
-            crowd = [Raw(address) for _ in range(CLIENTS)]
-            for each in crowd:
-                each.hello()
-                for _ in range(WATCHES // 10):
-                    each.ask(35, "/big", 2, 0, False)
-            peak = rss_bytes(pid)
+            # In a thread: our own session needs its heartbeats meanwhile.
+            peak = await asyncio.to_thread(rss_with_a_crowd, cluster.plans[0].client_address, pid)
             assert peak > start + LOAD_BYTES, "the load was felt"
-            for each in crowd:
-                each.ask(9)
-                each.socket.close()
             await client.delete("/big", recursive=True)
             # Small changes move the history and the log on, as time does.
             for number in range(200):
