@@ -9,6 +9,7 @@ from tests.sim.day import Day, Sample
 pytestmark = [pytest.mark.sim, pytest.mark.slow]
 
 
+@pytest.mark.timeout(600)  # a minute and a half on a slow machine
 def test_a_day_leaves_nothing_behind() -> None:
     day = Day(1, hours=1)
     day.execute()

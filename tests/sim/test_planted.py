@@ -172,11 +172,29 @@ PLANTED: Final = (
     ),
 )
 
+LAST_FOUND_BY: Final[dict[Plant, int]] = {
+    plants.acknowledged_before_the_sync: 78,
+    plants.vote_not_kept: 13,
+    plants.read_without_a_quorum: 32,
+    plants.read_under_a_lease_nobody_gave: 32,
+    plants.read_before_the_term_has_committed: 49,
+    plants.old_entry_committed_by_counting: 23,
+    plants.lease_counted_from_the_last_copy: 60,
+    plants.session_of_a_read_not_named: 85,
+    plants.learner_counted: 20,
+    plants.failed_sync_believed: 27,
+    plants.log_dropped_before_the_snapshot_is_there: 12,
+    plants.member_with_an_empty_folder_votes: 16,
+}
+"""Seeds to try first, as `-s` prints them. One that is out of date only costs the search."""
 
+
+@pytest.mark.timeout(600)  # hundreds of seeds, of a second each on a slow machine
 @pytest.mark.parametrize("planted", PLANTED, ids=lambda planted: planted.plant.__name__)
 def test_a_planted_bug_is_found(planted: Planted, monkeypatch: pytest.MonkeyPatch) -> None:
     planted.plant(monkeypatch)
-    for seed in range(1, 1 + planted.seeds):
+    likely = LAST_FOUND_BY.get(planted.plant)
+    for seed in sorted(range(1, 1 + planted.seeds), key=lambda seed: seed != likely):
         result = run_seed(seed, replace(planted.tuning, detailed=True))
         assert planted.may_crash or result.exit_code != CRASHED, result.why
         if result.exit_code:
