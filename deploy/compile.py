@@ -76,6 +76,8 @@ COMPILER: Final = ("mypy[mypyc]>=1.18", "msgpack-types>=0.3")
 SUFFIX: Final = sysconfig.get_config_var("EXT_SUFFIX")
 
 MADE_WRONG: Final = ("-Werror=int-conversion", "-Werror=incompatible-pointer-types")
+NOT_FOR_READERS: Final = "-Wno-misleading-indentation"
+"""To look for it in mypyc's long files takes GCC about as long as to parse them."""
 OURS: Final = "-fvisibility=hidden"
 """What one module calls of another is called directly, and may be drawn in."""
 COUNTING: Final = ("-fprofile-generate", "-fprofile-update=prefer-atomic", OURS)
@@ -165,7 +167,7 @@ def run_mypyc(work: Path, more: Iterable[str]) -> None:
     )
     # mypyc makes every warning an error; a compiler that is newer than it may have new ones.
     # But a value taken for one of another kind is C that mypyc should not have made.
-    common = [*extensions[0].extra_compile_args, "-Wno-error", *MADE_WRONG]
+    common = [*extensions[0].extra_compile_args, "-Wno-error", NOT_FOR_READERS, *MADE_WRONG]
     os.chdir(work)  # setuptools is no judge of the tree's pyproject.toml, and need not see it
     everything, *doors = extensions  # all the code, and for each module one that leads there
     build(doors, work, common, ())

@@ -140,8 +140,21 @@ def is_gcc() -> bool:
     return "__GNUC__" in macros and "__clang__" not in macros
 
 
+@pytest.fixture
+def hasty_compiler(tmp_path_factory, monkeypatch) -> None:
+    """Have the C compiler not optimize, which is most of its time and no matter of packaging.
+
+    What it makes when it does is tested by `./dev same` and `./dev --compiled test`.
+    """
+    script = tmp_path_factory.mktemp("compiler") / "cc"
+    script.write_text(f'#!/bin/sh\nexec {compiler()} "$@" -O0\n')
+    script.chmod(0o755)
+    monkeypatch.setenv("CC", str(script))
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(1500)
+@pytest.mark.usefixtures("hasty_compiler")
 @pytest.mark.skipif(bool(missing()), reason="compiling needs a C compiler and Python's headers")
 def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, tmp_path):
     faulthandler.cancel_dump_traceback_later()  # compiling takes longer than tests otherwise may
