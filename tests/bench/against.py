@@ -185,7 +185,7 @@ class Theirs:
     def _drive(self, load: Load, seconds: float) -> Measure:
         peer = self._peer
         if load.subject == "watch":
-            return peer.fanout(load.outstanding, seconds, door=load.door)
+            return peer.fanout(load.outstanding, max(seconds, fanout.SECONDS_MIN), door=load.door)
         return peer.loop(
             PEER_WORKLOADS[load.subject],
             load.outstanding,

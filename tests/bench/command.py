@@ -47,7 +47,7 @@ def quick(options: argparse.Namespace) -> None:
         )
         workloads.print_loops(found)
         fans = fanout.rounds_of(
-            generator, nodes, fanout.FANOUTS[:3], rounds=1, seconds=options.seconds or 2.0
+            generator, nodes, fanout.FANOUTS[:3], rounds=1, seconds=options.seconds
         )
         print()
         fanout.print_fanouts(fans)
@@ -76,7 +76,7 @@ def watch(options: argparse.Namespace) -> None:
             nodes,
             fanout.FANOUTS,
             rounds=options.rounds or 3,
-            seconds=options.seconds or 3.0,
+            seconds=options.seconds,
         )
         fanout.print_fanouts(found)
 

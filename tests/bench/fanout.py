@@ -11,6 +11,11 @@ from tests.bench.generator import LoadGenerator
 from tests.bench.nodes import Nodes
 from tests.bench.workloads import VALUE_BYTES, measure_of
 
+SECONDS_MIN = 5.0
+"""For any fan-out. Linux acknowledges the first 16 segments of a connection as they arrive, which
+over loopback is the sender's work and takes it half as long again. The median of a second falls on
+either side of that, and rather on the good one for the service that is faster anyway."""
+
 
 @dataclass(frozen=True, slots=True)
 class Fanout:
@@ -18,7 +23,7 @@ class Fanout:
 
     watchers: int
     door: str = "leader"
-    """Where they and the writer are: leader, follower, or all (spread; the writer at the leader)."""
+    """Of watchers and writer: leader, follower, or all (spread; the writer at the leader)."""
     library: bool = False
     """Whether the client library receives; else bare connections, which cost the machine less."""
 
@@ -49,7 +54,7 @@ def run_fanout(
         writer_at=[door],
         watchers=fanout.watchers,
         library=fanout.library,
-        measure_s=seconds,
+        measure_s=max(seconds, SECONDS_MIN),
         value_bytes=VALUE_BYTES,
         pids=nodes.roles(),
     )

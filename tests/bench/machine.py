@@ -25,6 +25,7 @@ from typing import cast
 import uvloop
 
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
+from tests.bench import fanout
 from tests.bench.figures import print_table, quantile, thousands
 from tests.bench.generator import ROOT
 
@@ -232,7 +233,7 @@ def print_limits(folder: Path, *, seconds: float) -> None:
     """Measure and print."""
     rows = [
         *echo_rows(seconds),
-        *fanout_rows(seconds),
+        *fanout_rows(max(seconds, fanout.SECONDS_MIN)),
         *sync_rows(folder, seconds),
         *interpreter_rows(seconds),
     ]
