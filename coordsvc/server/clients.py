@@ -33,6 +33,8 @@ CONNECTIONS_MAX: Final = 20_000
 LOOK_S: Final = 2.0
 TOLD_PER_TURN: Final = 64
 """Connections to which events are sent in one turn of the loop: well under a millisecond."""
+TOLD_PER_TURN_MAX: Final = 256
+"""Up to so many while no client asks or is answered: each turn costs as much as several sends."""
 BYTES_PER_TURN: Final = 2 * limits.MIB
 """Who would be sent something beyond that waits for the next turn: to send a large value to a
 hundred clients in one would keep heartbeats waiting for a second."""
@@ -76,6 +78,9 @@ class ClientPort:
         self._together = None if kernel is None else Together(kernel)
         self._timer: asyncio.TimerHandle | None = None
         self._bytes_per_turn = BYTES_PER_TURN
+        self._slice = TOLD_PER_TURN
+        self._traffic = -1
+        """Bytes from and to clients when the last slice had left; -1: it was the last of all."""
         driver.flush_clients = self.flush
 
     async def listen(
@@ -175,12 +180,16 @@ class ClientPort:
         return bool(hall.dirty or hall.told or others.dirty or others.told or others.surveys)
 
     def _flush_slice(self, told: deque[T]) -> list[T]:
-        some = [told.popleft() for _ in range(min(TOLD_PER_TURN, len(told)))]
+        counters = self.driver.counters
+        undisturbed = counters.bytes_in + counters.bytes_out == self._traffic
+        self._slice = min(2 * self._slice, TOLD_PER_TURN_MAX) if undisturbed else TOLD_PER_TURN
+        some = [told.popleft() for _ in range(min(self._slice, len(told)))]
         for conversation in some:
             conversation.told = False
         for conversation in reversed(self._flush(some)):
             conversation.told = True
             told.appendleft(conversation)
+        self._traffic = counters.bytes_in + counters.bytes_out if told else -1
         if told:
             self.driver.schedule()
         return some

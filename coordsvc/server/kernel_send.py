@@ -13,11 +13,10 @@ import mmap
 import os
 import struct
 import sys
-from array import array
 from itertools import accumulate
 from typing import Final
 
-SENDS_MAX: Final = 64
+SENDS_MAX: Final = 256
 """With one call."""
 PIECE_BYTES_MAX: Final = 4_096
 """Of what is sent to one socket; larger pieces gain nothing here."""
@@ -39,7 +38,10 @@ _REQUEST: Final = struct.Struct("<BBHiQQIIQ24x")
 send, number."""
 _ANSWER_BYTES: Final = 16
 """Of a struct io_uring_cqe: the number (64 bits), the result (32 bits), flags."""
-_NUMBER: Final = struct.Struct("<I")
+_WORD_BYTES: Final = 4
+_WORDS: Final = [struct.Struct(f"{count}I").pack for count in range(SENDS_MAX + 1)]
+_ADDRESSES: Final = [struct.Struct(f"{count}Q").pack for count in range(SENDS_MAX + 1)]
+"""What packs so many numbers; `array` takes several times as long for each."""
 
 
 class KernelSend:
@@ -54,19 +56,28 @@ class KernelSend:
         self._call = ctypes.CDLL(None, use_errno=True).syscall
         entries, answers = parameters[0], parameters[1]
         self._mask, self._answers_mask = entries - 1, answers - 1
-        _, self._tail, _, _, _, _, self._order, *_ = parameters[_REQUESTS:_ANSWERS]
-        self._answers_head, self._answers_tail, _, _, _, self._answers, *_ = parameters[_ANSWERS:]
-        size = max(self._answers + answers * _ANSWER_BYTES, self._order + entries * _NUMBER.size)
+        _, tail, _, _, _, _, self._order, *_ = parameters[_REQUESTS:_ANSWERS]
+        answers_head, answers_tail, _, _, _, answers_at, *_ = parameters[_ANSWERS:]
+        answers_end = answers_at + answers * _ANSWER_BYTES
+        size = max(answers_end, self._order + entries * _WORD_BYTES)
         self._rings = mmap.mmap(ring, size, mmap.MAP_SHARED)
+        words = memoryview(self._rings).cast("I")
+        self._tail = words[tail // _WORD_BYTES :]
+        self._answers_head = words[answers_head // _WORD_BYTES :]
+        self._answers_tail = words[answers_tail // _WORD_BYTES :]
+        self._numbers = memoryview(self._rings)[answers_at:answers_end].cast("Q")[::2]
+        self._results = memoryview(self._rings)[answers_at:answers_end].cast("i")[2::4]
         requests = mmap.mmap(ring, entries * _REQUEST.size, mmap.MAP_SHARED, offset=_REQUESTS_AT)
         for number in range(entries):
             empty = (_SEND, 0, 0, -1, 0, 0, 0, _AT_ONCE, number)
             _REQUEST.pack_into(requests, number * _REQUEST.size, *empty)
         self._requests = requests
-        self._descriptors = memoryview(requests).cast("i")[1::16]
+        self._descriptors = memoryview(requests).cast("I")[1::16]
         self._addresses = memoryview(requests).cast("Q")[2::8]
         self._sizes = memoryview(requests).cast("I")[6::16]
-        self._orders = array("I", range(entries)) * 2
+        self._orders = _WORDS[entries](*range(entries)) * 2
+        self._laid_out: list[int] = []
+        """The sizes for which the first requests are set up."""
         self._data = mmap.mmap(-1, SENDS_MAX * PIECE_BYTES_MAX)
         self._data_at = ctypes.addressof(ctypes.c_char.from_buffer(self._data))
 
@@ -98,49 +109,52 @@ class KernelSend:
         count = len(pieces)
         data = b"".join(pieces)
         self._data[: len(data)] = data
-        sizes = array("I", map(len, pieces))
-        self._sizes[:count] = memoryview(sizes)
-        self._descriptors[:count] = memoryview(array("i", descriptors))
-        addresses = array("Q", accumulate(sizes, initial=self._data_at))
-        self._addresses[:count] = memoryview(addresses)[:count]
+        sizes = [len(piece) for piece in pieces]
+        if sizes != self._laid_out[:count]:  # those of one event, or of like answers, repeat
+            self._lay_out(sizes)
+        self._descriptors[:count] = memoryview(_WORDS[count](*descriptors)).cast("I")
         taken = self._enter(count)
         return self._outcomes([LOST] * taken + [0] * (count - taken))
 
+    def _lay_out(self, sizes: list[int]) -> None:
+        """Have the first requests point at pieces of these sizes, one behind the other."""
+        count = len(sizes)
+        addresses = accumulate(sizes[:-1], initial=self._data_at)
+        self._sizes[:count] = memoryview(_WORDS[count](*sizes)).cast("I")
+        self._addresses[:count] = memoryview(_ADDRESSES[count](*addresses)).cast("Q")
+        self._laid_out = sizes
+
     def _enter(self, count: int) -> int:
         """Have the first requests carried out; return how many the kernel has taken."""
-        tail = _NUMBER.unpack_from(self._rings, self._tail)[0]
-        first = -tail & self._mask  # the ring goes round, the requests always begin with the first
-        order = memoryview(self._orders)[first : first + self._mask + 1]
-        self._rings[self._order : self._order + order.nbytes] = order.tobytes()
-        _NUMBER.pack_into(self._rings, self._tail, (tail + count) & 0xFFFFFFFF)
+        tail = self._tail[0]
+        # The ring goes round, the requests always begin with the first.
+        first, size = (-tail & self._mask) * _WORD_BYTES, (self._mask + 1) * _WORD_BYTES
+        self._rings[self._order : self._order + size] = self._orders[first : first + size]
+        self._tail[0] = (tail + count) & 0xFFFFFFFF
         taken: int = max(self._call(_ENTER, self._ring, count, 0, 0, None, 0), 0)
         if taken < count:  # the others are not asked for any more
-            _NUMBER.pack_into(self._rings, self._tail, (tail + taken) & 0xFFFFFFFF)
+            self._tail[0] = (tail + taken) & 0xFFFFFFFF
         return taken
 
     def _outcomes(self, found: list[int]) -> list[int]:
         """Put what the kernel answers into `found`."""
-        head = _NUMBER.unpack_from(self._rings, self._answers_head)[0]
-        tail = _NUMBER.unpack_from(self._rings, self._answers_tail)[0]
-        count = (tail - head) & 0xFFFFFFFF
-        first = head & self._answers_mask
-        before_end = min(count, self._answers_mask + 1 - first)
-        raw = memoryview(
-            self._answers_from(first, before_end) + self._answers_from(0, count - before_end)
-        )
-        results = raw.cast("i")[2::4].tolist()
-        for number, result in zip(raw.cast("Q")[::2].tolist(), results, strict=True):
-            found[number] = result
-        _NUMBER.pack_into(self._rings, self._answers_head, tail)
+        head, tail = self._answers_head[0], self._answers_tail[0]
+        while head != tail:  # twice where the ring ends
+            first = head & self._answers_mask
+            end = first + ((tail - head) & 0xFFFFFFFF)
+            numbers, results = self._numbers[first:end].tolist(), self._results[first:end].tolist()
+            for at, number in enumerate(numbers):
+                found[number] = results[at]
+            head = (head + len(numbers)) & 0xFFFFFFFF
+        self._answers_head[0] = tail
         return found
-
-    def _answers_from(self, first: int, count: int) -> bytes:
-        at = self._answers + first * _ANSWER_BYTES
-        return self._rings[at : at + count * _ANSWER_BYTES]
 
     def close(self) -> None:
         """Release it."""
-        for view in (self._descriptors, self._addresses, self._sizes):
+        for view in (
+            *(self._descriptors, self._addresses, self._sizes, self._tail),
+            *(self._numbers, self._results, self._answers_head, self._answers_tail),
+        ):
             view.release()
         for memory in (self._requests, self._rings, self._data):
             memory.close()

@@ -44,12 +44,12 @@ class Together:
             return
         sent = self._kernel.send(self._descriptors, pieces)
         self._transports, self._descriptors, self._pieces = [], [], []
-        for transport, piece, size in zip(transports, pieces, sent, strict=True):
+        for at, size in enumerate(sent):
             if size == LOST:
-                transport.abort()
+                transports[at].abort()
                 self.close()  # whatever it still holds is not to come out later
-            elif size != len(piece):  # after an error the transport finds out what is wrong
-                transport.write(piece[max(size, 0) :])
+            elif size != len(pieces[at]):  # after an error the transport finds out what is wrong
+                transports[at].write(pieces[at][max(size, 0) :])
 
     def close(self) -> None:
         """Release what it sends by; from now on everything is left to the transports."""

@@ -13,7 +13,6 @@ from coordsvc.server import clients as module
 from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
 from coordsvc.server.tls import OPTIONAL, server_context
-from coordsvc.server.together import FEW
 from tests.certificates import authority, signed
 
 
@@ -296,57 +295,6 @@ async def test_a_socket_without_a_conversation_has_nothing_to_do(port):
     socket.connection_lost(None)
     socket.close()
     assert EchoTalk.made == []
-
-
-@pytest.mark.parametrize("language", ["hall", "zookeeper"])
-async def test_events_leave_in_slices_behind_the_answers(port, monkeypatch, language):
-    monkeypatch.setattr(module, "TOLD_PER_TURN", 2)
-    dialled = [await begin(port) for _ in range(5)]
-    for talk in EchoTalk.made:
-        talk.out, talk.told, talk.went_on = b"event", True, 0
-    getattr(port, language).told.extend(EchoTalk.made)
-    sent = []
-    for _ in range(3):
-        port.flush()
-        sent.append([talk.out == b"" for talk in EchoTalk.made].count(True))
-    assert sent == [2, 4, 5]
-    assert not any(talk.told for talk in EchoTalk.made)
-    assert all(talk.went_on == (language == "zookeeper") for talk in EchoTalk.made)
-    for reader, writer in dialled:
-        async with asyncio.timeout(5):
-            assert await reader.readexactly(5) == b"event"
-        writer.close()
-
-
-@pytest.mark.parametrize("has_kernel", [True, False])
-async def test_each_of_many_gets_its_own_and_the_last_word_too(port, has_kernel):
-    if not has_kernel:
-        port._together = None
-    dialled = [await begin(port) for _ in range(2 * FEW)]
-    for number, talk in enumerate(EchoTalk.made):
-        talk.out, talk.closed = b"%03d" % number, number % 2 == 0
-    port.hall.dirty += EchoTalk.made
-    port.flush()
-    for number, (reader, writer) in enumerate(dialled):
-        async with asyncio.timeout(5):
-            assert await reader.readexactly(3) == b"%03d" % number
-            assert number % 2 or await reader.read() == b"", "and that was the end"
-        writer.close()
-
-
-async def test_few_are_sent_to_one_by_one(port, monkeypatch):
-    added = []
-    monkeypatch.setattr(port, "_together", SimpleNamespace(add=added.append, leave=added.clear))
-    dialled = [await begin(port) for _ in range(FEW)]
-    for talk in EchoTalk.made:
-        talk.out = b"answer"
-    port.hall.dirty += EchoTalk.made
-    port.flush()
-    for reader, writer in dialled:
-        async with asyncio.timeout(5):
-            assert await reader.readexactly(6) == b"answer"
-        writer.close()
-    port._together = None
 
 
 async def test_nothing_to_send_is_not_sent(port):

@@ -43,6 +43,16 @@ def test_each_socket_gets_its_own_however_often_the_ring_goes_round(kernel, pair
         assert [other.recv(99) for _, other in some] == pieces
 
 
+def test_pieces_of_sizes_that_were_there_before_go_to_their_own_sockets(kernel, pairs):
+    for turn, sizes in enumerate(
+        [(3, 5, 7), (3, 5, 7), (3, 5), (3, 5, 7), (4,), (4, 5, 7), (5, 4)]
+    ):
+        some = pairs[turn : turn + len(sizes)]
+        pieces = [bytes([10 * turn + size]) * size for size in sizes]
+        assert kernel.send([end.fileno() for end, _ in some], pieces) == list(sizes)
+        assert [other.recv(99) for _, other in some] == pieces
+
+
 def test_the_largest_pieces_fit(kernel, pairs):
     pieces = [bytes([number]) * PIECE_BYTES_MAX for number in range(SENDS_MAX)]
     assert set(kernel.send([end.fileno() for end, _ in pairs], pieces)) == {PIECE_BYTES_MAX}
