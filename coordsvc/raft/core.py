@@ -15,7 +15,7 @@ from coordsvc.raft.membership import Members
 from coordsvc.raft.messages import COMMAND, Entry, HardState, Membership, Message, SnapshotMeta
 from coordsvc.raft.ready import NOTHING, Ready
 
-NEVER: Final[Millis] = 2**62
+NEVER: Final[Millis] = 2**61  # from 2**62 on, compiled code would make an object of it
 LINK_LOST_DELAY_MS_MAX: Final = 150  # spread, so that not all followers campaign at once
 
 M = TypeVar("M")
