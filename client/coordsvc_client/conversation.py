@@ -20,8 +20,8 @@ from typing import Final, NamedTuple
 from coordsvc_client.claims import ClaimTable
 from coordsvc_client.greeting import SESSION_ENDERS, Greeting
 from coordsvc_client.lease import PINGS_PER_TIMEOUT, Lease
-from coordsvc_client.requests import MUTATION, NEVER, Request, RequestQueue, ignore
-from coordsvc_client.silence import SILENCE_MS, Silence
+from coordsvc_client.requests import MUTATION, Request, RequestQueue, ignore
+from coordsvc_client.silence import NEVER, SILENCE_MS, Silence
 from coordsvc_client.watching import WatchTable
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import (

@@ -7,21 +7,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ipaddress
 import logging
-import random
-import socket
-import ssl
 import time
-from collections.abc import Awaitable, Callable
-from typing import Final, TypeAlias, cast
+from collections.abc import Callable
+from typing import Final, cast
 
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call
+from coordsvc_client.requests import MUTATION, Done
+from coordsvc_client.tcp import Dial, dial_tcp
 from coordsvc_client.upload import Upload
+from coordsvc_client.wire import ops
 
 CONNECT_S: Final = 1.5
 """For one address: enough for a SYN that got lost once."""
@@ -42,10 +41,6 @@ DRAIN_S: Final = 1.0
 # On macOS, CLOCK_MONOTONIC runs on in sleep; `time.monotonic` is another clock and stands still.
 _BOOT_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", -1))
 
-Dial: TypeAlias = Callable[
-    [Callable[[], asyncio.Protocol], str, int], Awaitable[asyncio.BaseTransport]
-]
-
 log: logging.Logger = logging.getLogger("coordsvc_client")
 
 
@@ -54,41 +49,6 @@ def suspend_aware_ms() -> int:
     if _BOOT_CLOCK >= 0:
         return time.clock_gettime_ns(_BOOT_CLOCK) // 1_000_000
     return time.monotonic_ns() // 1_000_000
-
-
-async def dial_tcp(
-    factory: Callable[[], asyncio.Protocol],
-    host: str,
-    port: int,
-    *,
-    tls: ssl.SSLContext | None = None,
-) -> asyncio.BaseTransport:
-    """Open a TCP connection, with TLS on it if there is a context; names are resolved now."""
-    fault = OSError(f"{host} has no address")
-    for address in await addresses_of(host, port):
-        try:
-            connected = await asyncio.get_running_loop().create_connection(
-                factory, address, port, ssl=tls, server_hostname=None if tls is None else host
-            )
-        except OSError as error:
-            fault = error
-        else:
-            return connected[0]
-    raise fault
-
-
-async def addresses_of(host: str, port: int) -> list[str]:
-    """Return the addresses of a host in any order.
-
-    One from which nothing comes takes all the time of an attempt: were it always the first, the
-    others would never have their turn.
-    """
-    try:
-        return [str(ipaddress.ip_address(host))]  # without a thread, which may be long in coming
-    except ValueError:
-        found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    addresses = list({str(place[0]): None for *_, place in found})
-    return random.sample(addresses, len(addresses))
 
 
 class Wire(asyncio.Protocol):
@@ -236,6 +196,22 @@ class Link:
         await asyncio.wait(tasks)  # to await each would take our own cancellation for theirs
         if self._timer is not None:
             self._timer.cancel()
+
+    def submit(
+        self,
+        op: int,
+        args: tuple[object, ...],
+        done: Done,
+        consistency: int | None,
+        timeout_ms: int,
+    ) -> None:
+        """Ask, and have it sent; a read without a `consistency` is linearizable."""
+        level = ops.LINEARIZABLE if consistency is None else consistency
+        if op in ops.WRITES:
+            level = MUTATION
+        self.conversation.requests.ask(op, args, done, level, self.clock() + timeout_ms)
+        if not self._flush_due:
+            self.poke()
 
     def poke(self) -> None:
         """Send what has been asked, at the end of this turn of the loop."""

@@ -11,11 +11,10 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
+from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import FRAME_BYTES_MAX, head_of, pack
+from coordsvc_client.wire.framing import FRAME_BYTES_MAX, HEADS, SHORT_BYTES, head_of, pack
 
-NEVER: Final = 1 << 62
-"""A deadline that does not come."""
 WINDOW: Final = 1024
 """Requests on the wire at once; half of what a server takes from one connection."""
 BACKLOG_MAX: Final = 100_000
@@ -82,6 +81,7 @@ class RequestQueue:
         "_delayed",
         "_mutations",
         "_next_sweep",
+        "_oldest",
         "_serial",
         "due",
         "in_flight",
@@ -98,7 +98,8 @@ class RequestQueue:
         self.unsent: deque[Request] = deque()
         """Those that `fill` may take, and some that are closed."""
         self._delayed: list[tuple[int, int, Request]] = []
-        self._mutations: deque[Request] = deque()
+        self._mutations = 0  # how many are open
+        self._oldest = 0  # none of them has a lower serial
         self._next_sweep = NEVER
         self.due: int = NEVER
         """When to call `wake` at the latest."""
@@ -132,7 +133,9 @@ class RequestQueue:
         self.open[serial] = request = Request(serial, op, args, done, consistency)
         self.unsent.append(request)
         if consistency == MUTATION:
-            self._mutations.append(request)
+            if not self._mutations:
+                self._oldest = serial
+            self._mutations += 1
         request.deadline = deadline
         if deadline < self._next_sweep:
             self._next_sweep = deadline
@@ -157,16 +160,15 @@ class RequestQueue:
         if request.in_flight:
             request.in_flight = False
             self.in_flight -= 1
-        mutations = self._mutations
-        while mutations and not mutations[0].open:
-            mutations.popleft()
+        if request.consistency == MUTATION:
+            self._mutations -= 1
+            if request.serial == self._oldest:
+                self._oldest += 1
 
     def _tidy(self) -> None:
         """Forget what was given up before it was sent: without a server nothing else would."""
-        kept = len(self.unsent) + len(self._mutations)
-        if kept > 4 * len(self.open) + TIDY_SLACK:
+        if len(self.unsent) > 2 * len(self.open) + TIDY_SLACK:
             self.unsent = deque(request for request in self.unsent if request.open)
-            self._mutations = deque(request for request in self._mutations if request.open)
 
     def put_first(self) -> None:
         """Send the request asked last before all others."""
@@ -196,8 +198,9 @@ class RequestQueue:
             except (TypeError, ValueError, OverflowError) as error:
                 self._refuse(request, codes.BAD_ARGUMENTS, f"no argument of that kind: {error}")
                 continue
-            if len(body) > FRAME_BYTES_MAX:
-                self._refuse(request, codes.TOO_LARGE, f"a request of {len(body)} bytes")
+            size = len(body)
+            if size > FRAME_BYTES_MAX:
+                self._refuse(request, codes.TOO_LARGE, f"a request of {size} bytes")
                 continue
             request.in_flight = True
             if request.sends == 0 or request.consistency != MUTATION:
@@ -207,7 +210,7 @@ class RequestQueue:
             request.sends += 1
             self.in_flight += 1
             room -= 1
-            out.append(head_of(len(body)) + body)
+            out.append((HEADS[size] if size < SHORT_BYTES else head_of(size)) + body)
 
     def _refuse(self, request: Request, code: int, text: str) -> None:
         """End a request that no server could take."""
@@ -215,8 +218,13 @@ class RequestQueue:
         request.done(code, 0, text)
 
     def _floor(self) -> int:
-        """Return the lowest serial of a mutation that has no answer yet."""
-        return self._mutations[0].serial
+        """Return the lowest serial of a mutation that has no answer yet; there is one."""
+        while self._oldest < self._serial:
+            request = self.open.get(self._oldest)
+            if request is not None and request.consistency == MUTATION:
+                break
+            self._oldest += 1
+        return self._oldest
 
     def retry(self, request: Request, code: int, now: int) -> None:
         """Send a refused request again a little later, and later with each refusal."""

@@ -15,7 +15,7 @@ from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, 
 from coordsvc_client.link import Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
-from coordsvc_client.requests import MUTATION, Done
+from coordsvc_client.requests import Done
 from coordsvc_client.stream import WatchStream
 from coordsvc_client.wire import codes, ops
 
@@ -219,13 +219,8 @@ class SessionClient:
 
         Paths are the cluster's own, without regard to a chroot. For load generators.
         """
-        deadline = self.link.clock() + (self.timeout_ms if timeout_ms is None else timeout_ms)
-        if op in ops.WRITES:
-            consistency = MUTATION
-        elif consistency is None:
-            consistency = ops.LINEARIZABLE
-        self._conversation.requests.ask(op, args, done, consistency, deadline)
-        self.link.poke()
+        within_ms = self.timeout_ms if timeout_ms is None else timeout_ms
+        self.link.submit(op, args, done, consistency, within_ms)
 
     async def request(
         self,

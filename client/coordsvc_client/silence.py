@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import Final
 
-NEVER: Final = 1 << 62
-"""A time that does not come."""
+NEVER: Final = 1 << 61
+"""A time that does not come. From 2**62 on, compiled code would make an object of it."""
 SILENCE_MS: Final = 1_000
 """How long nothing may come, unless told otherwise."""
 SHARE_OF_TIMEOUT: Final = 4

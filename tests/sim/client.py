@@ -15,7 +15,7 @@ from coordsvc_client.conversation import Conversation, State
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
-from coordsvc_client.requests import NEVER
+from coordsvc_client.silence import NEVER
 from tests.sim.clock import SimClock
 from tests.sim.network import SimNetwork, Stream
 from tests.sim.observer import Observer

@@ -7,7 +7,8 @@ import contextlib
 
 from coordsvc_client.client import TreeClient
 from coordsvc_client.model import Fence
-from coordsvc_client.requests import NEVER, Done, ignore
+from coordsvc_client.requests import Done, ignore
+from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import ops
 
 

@@ -24,6 +24,9 @@ pack: Final[Callable[[object], bytes]] = _packer.pack
 _length: Final = struct.Struct("!I").unpack_from
 head_of: Final[Callable[[int], bytes]] = struct.Struct("!I").pack
 """What stands before a body of so many bytes."""
+SHORT_BYTES: Final = 512
+HEADS: Final = [head_of(size) for size in range(SHORT_BYTES)]
+"""Those of short bodies, as most are: to look one up takes less than to make it."""
 _unpack: Final = msgpack.unpackb
 _array_head: Final[Callable[[int], bytes]] = _packer.pack_array_header
 
@@ -35,7 +38,8 @@ class FrameError(Exception):
 def encode_frame(value: object) -> bytes:
     """Return `value` as one frame."""
     body: bytes = pack(value)
-    return head_of(len(body)) + body
+    size = len(body)
+    return (HEADS[size] if size < SHORT_BYTES else head_of(size)) + body
 
 
 def frame_of_packed(values: list[bytes]) -> bytes:
@@ -99,7 +103,9 @@ class FrameSplitter:
             data = bytes(kept)
             self._kept = None
         at, end = 0, len(data)
-        if HEADER_BYTES < end <= self.frame_bytes_max and _length(data)[0] == end - HEADER_BYTES:
+        size = end - HEADER_BYTES
+        is_short = 0 < size < SHORT_BYTES and size <= self.frame_bytes_max
+        if is_short and data.startswith(HEADS[size]):
             return [data[HEADER_BYTES:]]  # just one frame: nearly always
         bodies: list[bytes] = []
         while end - at >= HEADER_BYTES:

@@ -3,8 +3,7 @@
 import pytest
 
 from coordsvc_client.conversation import HELLO_WAIT_MS, REFUSALS_MAX, State
-from coordsvc_client.requests import NEVER
-from coordsvc_client.silence import SILENCE_MS
+from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, encode_frame
 from tests.unit.client.conftest import Talk

@@ -1,5 +1,4 @@
 import asyncio
-import contextlib
 
 import pytest
 
@@ -7,7 +6,6 @@ from coordsvc_client import (
     Timeout,
     link,
 )
-from coordsvc_client.link import dial_tcp
 from coordsvc_client.wire import codes
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -60,33 +58,6 @@ async def test_a_machine_that_is_down_keeps_nobody_waiting_for_long():
     began = asyncio.get_running_loop().time()
     async with await cluster.connect():
         assert asyncio.get_running_loop().time() - began == pytest.approx(0.5, abs=0.1)
-
-
-@virtual
-async def test_a_name_is_reached_although_one_of_its_addresses_is_silent(monkeypatch):
-    loop = asyncio.get_running_loop()
-
-    async def resolve(host, port, **_):
-        assert host == "cluster.test"
-        return [(0, 0, 0, "", (address, port)) for address in ("10.0.0.1", "10.0.0.2", "::3")]
-
-    async def create_connection(factory, address, port, **_tls):
-        if address == "10.0.0.1":
-            await asyncio.sleep(1_000)
-        if address == "::3":
-            raise ConnectionRefusedError
-        return (address, port), factory
-
-    monkeypatch.setattr(loop, "getaddrinfo", resolve)
-    monkeypatch.setattr(loop, "create_connection", create_connection)
-    reached = set()
-    for _ in range(100):
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(1):
-                reached.add(await dial_tcp(asyncio.Protocol, "cluster.test", 7))
-    assert reached == {("10.0.0.2", 7)}
-    with pytest.raises(ConnectionRefusedError):
-        await dial_tcp(asyncio.Protocol, "::3", 7)
 
 
 @virtual

@@ -2,7 +2,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc_client.requests import NEVER, WINDOW, RequestQueue
+from coordsvc_client.requests import WINDOW, RequestQueue
+from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, FrameSplitter, decode
 
@@ -31,6 +32,14 @@ def test_the_layouts_of_reads_and_mutations():
     ]
 
 
+def test_short_and_long_requests_are_framed_alike():
+    requests = RequestQueue()
+    paths = ["/" + "a" * count for count in range(WINDOW)]
+    for path in paths:
+        requests.read(ops.GET, (path,), record([]))
+    assert [request[-1] for request in sent(requests)] == paths
+
+
 def test_no_more_than_the_window_is_on_the_wire():
     requests = RequestQueue()
     for _ in range(WINDOW + 10):
@@ -49,6 +58,21 @@ def test_a_ping_may_exceed_the_window():
     requests.read(ops.PING, (), record([]))
     requests.put_first()
     assert [request[0] for request in sent(requests)] == [ops.PING]
+
+
+def test_the_floor_passes_over_reads_and_what_was_answered_out_of_turn():
+    requests = RequestQueue()
+    first = requests.mutate(ops.CLOSE, (), record([]))
+    requests.read(ops.GET, ("/a",), record([]))
+    third = requests.mutate(ops.CLOSE, (), record([]))
+    requests.mutate(ops.CLOSE, (), record([]))
+    sent(requests)
+    requests.close(third)
+    requests.mutate(ops.CLOSE, (), record([]))
+    assert sent(requests) == [[ops.CLOSE, 5, 1]]
+    requests.close(first)
+    requests.mutate(ops.CLOSE, (), record([]))
+    assert sent(requests) == [[ops.CLOSE, 6, 4]]
 
 
 @given(
@@ -196,7 +220,7 @@ def test_what_is_given_up_without_a_connection_leaves_nothing_behind():
         queue.withdraw(queue.read(ops.PING, (), lambda *_: None))
         queue.wake(number)
     assert len(answers) == 10_000
-    assert sum(map(len, (queue.open, queue.unsent, queue._mutations))) < 1_000
+    assert len(queue.open) + len(queue.unsent) < 1_000
 
 
 @pytest.mark.parametrize("wrong", [object(), 2**70, "\ud800", {1}])

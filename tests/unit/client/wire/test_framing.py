@@ -136,3 +136,15 @@ def test_a_timestamp_is_nothing_that_the_protocol_knows():
 def test_noise_is_a_value_or_a_frame_error_and_nothing_else(noise):
     with contextlib.suppress(FrameError):
         decode(noise)
+
+
+def test_short_and_long_frames_have_the_same_head_and_limit():
+    for count in range(1_100):
+        body, frame = pack("x" * count), encode_frame("x" * count)
+        size = len(body)
+        assert frame == size.to_bytes(4, "big") + body
+        assert FrameSplitter(size).split(frame) == [body]
+        assert FrameSplitter().split(frame + frame) == [body, body]
+        assert FrameSplitter().split(frame[:-1]) == []
+        with pytest.raises(FrameError):
+            FrameSplitter(size - 1).split(frame)
