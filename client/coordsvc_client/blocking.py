@@ -22,12 +22,11 @@ from coordsvc_client.conversation import Conversation, State
 from coordsvc_client.detour import Detour
 from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure
 from coordsvc_client.lease import WAKE_MS_MAX
-from coordsvc_client.silence import SILENCE_MS
+from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.upload import Upload
 from coordsvc_client.watching import Watch
 from coordsvc_client.wire import codes, ops
 
-NEVER: Final = 1 << 62
 RECEIVE_BYTES: Final = 256 * 1024
 PATIENCE_MS: Final = 1_000
 """How long to knock while no server at all takes a connection."""

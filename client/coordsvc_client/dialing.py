@@ -17,6 +17,8 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from coordsvc_client.silence import NEVER
+
 if TYPE_CHECKING:
     from coordsvc_client.secure import Handshake
 
@@ -24,7 +26,6 @@ DEFAULT_ENDPOINTS: Final = "127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183"
 """Where `coordsvc dev` runs a cluster."""
 ENDPOINTS_VARIABLE: Final = "COORDSVC_ENDPOINTS"
 """The environment variable that names another one."""
-NEVER: Final = 1 << 62
 CONNECT_MS: Final = 2_000
 """For one address; a server that does not answer in that time is no help."""
 FIRST_CONNECT_MS: Final = 500

@@ -1,13 +1,15 @@
 import os
 import socket
+import threading
 import time
 
 import pytest
 
 from coordsvc_client import blocking
-from coordsvc_client.blocking import NEVER, CallFailed, Connection, Unreachable, clock_ms
+from coordsvc_client.blocking import CallFailed, Connection, Unreachable, clock_ms
 from coordsvc_client.claims import ClaimState
 from coordsvc_client.conversation import State
+from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import SESSION, STAT, FakeServer
 
@@ -39,6 +41,24 @@ def test_a_read_needs_no_session(server, reader):
     assert answer.value == [b"x", STAT]
     assert server.hellos[0][3] == ops.NO_SESSION
     assert server.asked(ops.GET) == [["/a"]]
+
+
+def test_a_reader_with_nothing_due_waits_for_a_name_to_be_resolved(monkeypatch):
+    over = threading.Event()
+
+    def resolve(*_, flags=0, **_more):
+        if not flags & socket.AI_NUMERICHOST:
+            over.wait(WAIT_S)
+        raise socket.gaierror
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    here, there = socket.socketpair()
+    with here, there, Connection(["cluster.test:2181"], with_session=False) as connection:
+        there.send(b"x")
+        try:
+            assert connection.turn(NEVER, also=[here.fileno()]) == [here.fileno()]
+        finally:
+            over.set()
 
 
 def test_a_write_opens_a_session_and_the_end_closes_it(server):

@@ -5,7 +5,8 @@ import threading
 import pytest
 
 from coordsvc_client import dialing
-from coordsvc_client.dialing import NEVER, Dialer, Resolution, host_and_port
+from coordsvc_client.dialing import Dialer, Resolution, host_and_port
+from coordsvc_client.silence import NEVER
 
 
 @pytest.fixture
