@@ -210,7 +210,7 @@ class Link:
         if op in ops.WRITES:
             level = MUTATION
         self.conversation.requests.ask(op, args, done, level, self.clock() + timeout_ms)
-        if not self._flush_due:
+        if not self._flush_due:  # spares a call for each request that is asked in a callback
             self.poke()
 
     def poke(self) -> None:

@@ -79,7 +79,6 @@ class RequestQueue:
 
     __slots__ = (
         "_delayed",
-        "_mutations",
         "_next_sweep",
         "_oldest",
         "_serial",
@@ -98,8 +97,7 @@ class RequestQueue:
         self.unsent: deque[Request] = deque()
         """Those that `fill` may take, and some that are closed."""
         self._delayed: list[tuple[int, int, Request]] = []
-        self._mutations = 0  # how many are open
-        self._oldest = 0  # none of them has a lower serial
+        self._oldest = 0  # no open mutation has a lower serial
         self._next_sweep = NEVER
         self.due: int = NEVER
         """When to call `wake` at the latest."""
@@ -132,10 +130,6 @@ class RequestQueue:
         self._serial = serial = self._serial + 1
         self.open[serial] = request = Request(serial, op, args, done, consistency)
         self.unsent.append(request)
-        if consistency == MUTATION:
-            if not self._mutations:
-                self._oldest = serial
-            self._mutations += 1
         request.deadline = deadline
         if deadline < self._next_sweep:
             self._next_sweep = deadline
@@ -160,10 +154,8 @@ class RequestQueue:
         if request.in_flight:
             request.in_flight = False
             self.in_flight -= 1
-        if request.consistency == MUTATION:
-            self._mutations -= 1
-            if request.serial == self._oldest:
-                self._oldest += 1
+        if request.serial == self._oldest:
+            self._oldest += 1
 
     def _tidy(self) -> None:
         """Forget what was given up before it was sent: without a server nothing else would."""
@@ -219,11 +211,12 @@ class RequestQueue:
 
     def _floor(self) -> int:
         """Return the lowest serial of a mutation that has no answer yet; there is one."""
-        while self._oldest < self._serial:
-            request = self.open.get(self._oldest)
-            if request is not None and request.consistency == MUTATION:
-                break
-            self._oldest += 1
+        oldest = self.open.get(self._oldest)
+        if oldest is None or oldest.consistency != MUTATION:
+            for request in self.open.values():  # in the order of their serials
+                if request.consistency == MUTATION:
+                    self._oldest = request.serial
+                    break
         return self._oldest
 
     def retry(self, request: Request, code: int, now: int) -> None:

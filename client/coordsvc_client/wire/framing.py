@@ -106,7 +106,7 @@ class FrameSplitter:
         size = end - HEADER_BYTES
         is_short = 0 < size < SHORT_BYTES and size <= self.frame_bytes_max
         if is_short and data.startswith(HEADS[size]):
-            return [data[HEADER_BYTES:]]  # just one frame: nearly always
+            return [data[HEADER_BYTES:]]  # just one short frame: nearly always
         bodies: list[bytes] = []
         while end - at >= HEADER_BYTES:
             (size,) = _length(data, at)

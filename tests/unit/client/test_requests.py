@@ -60,6 +60,15 @@ def test_a_ping_may_exceed_the_window():
     assert [request[0] for request in sent(requests)] == [ops.PING]
 
 
+def test_the_floor_is_found_at_once_however_much_was_given_up_meanwhile():
+    requests = RequestQueue()
+    first = requests.mutate(ops.CLOSE, (), record([]))
+    requests._serial = 10**12  # to count up to it would not end
+    last = requests.mutate(ops.CLOSE, (), record([]))
+    requests.close(first)
+    assert sent(requests) == [[ops.CLOSE, last.serial, last.serial]]
+
+
 def test_the_floor_passes_over_reads_and_what_was_answered_out_of_turn():
     requests = RequestQueue()
     first = requests.mutate(ops.CLOSE, (), record([]))
