@@ -1,5 +1,4 @@
 import errno
-import importlib.util
 import io
 import json
 import logging
@@ -127,7 +126,6 @@ import rich
 """
 
 
-@pytest.mark.skipif(importlib.util.find_spec("rich") is None, reason="rich is not installed here")
 def test_what_structlog_would_load_for_colours_is_not_loaded_but_can_be():
     done = subprocess.run(
         [sys.executable, "-c", WITHOUT_RICH], capture_output=True, text=True, check=True
