@@ -253,6 +253,17 @@ async def test_a_load_generator_can_do_without_futures():
         assert floors == sorted(floors)
 
 
+@virtual
+async def test_a_read_without_a_future_is_linearizable_unless_asked_otherwise():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        for consistency in (None, ops.LINEARIZABLE, ops.STALE):
+            c.submit(ops.GET, ("/",), lambda *_: None, consistency=consistency)
+        await asyncio.sleep(0.1)
+        levels = [request[2] for request in cluster.requests if request[0] == ops.GET]
+        assert levels == [ops.LINEARIZABLE, ops.LINEARIZABLE, ops.STALE]
+
+
 def losing_cursors(cluster, times):
     """Have the cluster lose the cursor of each listing's second page, so many times."""
     left = [times]

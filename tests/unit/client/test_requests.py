@@ -69,6 +69,15 @@ def test_the_floor_is_found_at_once_however_much_was_given_up_meanwhile():
     assert sent(requests) == [[ops.CLOSE, last.serial, last.serial]]
 
 
+def test_the_floor_stays_when_a_later_mutation_is_answered():
+    requests = RequestQueue()
+    asked = [requests.mutate(ops.CLOSE, (), record([])) for _ in range(3)]
+    sent(requests)
+    requests.close(asked[-1])
+    requests.mutate(ops.CLOSE, (), record([]))
+    assert sent(requests) == [[ops.CLOSE, 4, 1]]
+
+
 def test_the_floor_passes_over_reads_and_what_was_answered_out_of_turn():
     requests = RequestQueue()
     first = requests.mutate(ops.CLOSE, (), record([]))
