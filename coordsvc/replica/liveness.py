@@ -69,7 +69,7 @@ class Liveness:
 
     def heard(self, session: SessionId, now: Millis) -> bool:
         """Take a sign of life; return False if it came too late: the expiry is under way."""
-        if session in self.lapsed:
+        if self.lapsed and session in self.lapsed:
             return False
         if session in self._heard:
             self._heard[session] = now

@@ -13,7 +13,6 @@ import mmap
 import os
 import struct
 import sys
-from itertools import accumulate
 from typing import Final
 
 SENDS_MAX: Final = 256
@@ -40,15 +39,14 @@ _ANSWER_BYTES: Final = 16
 """Of a struct io_uring_cqe: the number (64 bits), the result (32 bits), flags."""
 _WORD_BYTES: Final = 4
 _WORDS: Final = [struct.Struct(f"{count}I").pack for count in range(SENDS_MAX + 1)]
-_ADDRESSES: Final = [struct.Struct(f"{count}Q").pack for count in range(SENDS_MAX + 1)]
 """What packs so many numbers; `array` takes several times as long for each."""
 
 
 class KernelSend:
     """A ring for sends that never wait. Make it with `open`.
 
-    What changes from one call to the next is written for all sends at once: one by one it would
-    cost as much as is saved.
+    Only what changes from one call to the next is written: whole requests would cost as much as is
+    saved.
     """
 
     def __init__(self, ring: int, parameters: tuple[int, ...]) -> None:
@@ -118,10 +116,11 @@ class KernelSend:
 
     def _lay_out(self, sizes: list[int]) -> None:
         """Have the first requests point at pieces of these sizes, one behind the other."""
-        count = len(sizes)
-        addresses = accumulate(sizes[:-1], initial=self._data_at)
-        self._sizes[:count] = memoryview(_WORDS[count](*sizes)).cast("I")
-        self._addresses[:count] = memoryview(_ADDRESSES[count](*addresses)).cast("Q")
+        address = self._data_at
+        for at, size in enumerate(sizes):
+            self._sizes[at] = size
+            self._addresses[at] = address
+            address += size
         self._laid_out = sizes
 
     def _enter(self, count: int) -> int:

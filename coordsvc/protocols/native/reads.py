@@ -91,7 +91,7 @@ def read_request(op: int, serial: Serial, request: list[object]) -> tuple[Read |
             return Read(serial, op, [path]), consistency, min_revision
     if len(request) < 4:
         raise BadReadError("a read is [op, serial, consistency, min_revision, ...]")
-    _op, _serial, consistency, min_revision, *arguments = request
+    consistency, min_revision, arguments = request[2], request[3], request[4:]
     if type(consistency) is not int or not ops.LINEARIZABLE <= consistency <= ops.STALE:
         raise BadReadError("consistency is 0, 1 or 2")
     if type(min_revision) is not int or min_revision < 0:
@@ -99,7 +99,7 @@ def read_request(op: int, serial: Serial, request: list[object]) -> tuple[Read |
     shape = _SHAPES[op]
     if len(arguments) != len(shape):
         raise BadReadError(f"{ops.NAMES[op]} takes {len(shape)} arguments")
-    for argument, wanted in zip(arguments, shape, strict=True):
+    for argument, wanted in zip(arguments, shape):  # noqa: B905 - compiled, it is a plain loop so
         if type(argument) not in wanted:
             raise BadReadError(f"{ops.NAMES[op]} does not take a {type(argument).__name__} there")
     if op == ops.WATCH:
@@ -145,11 +145,11 @@ def answer(  # noqa: PLR0911 - one for each question
         (path,) = read.arguments
         assert isinstance(path, str)
         return queries.get(machine, path, who)
+    if read.op == ops.PING:  # of every idle session
+        return codes.OK, None
     match read.op, read.arguments:
         case ops.STAT, [str(path)]:
             return queries.stat(machine, path, who)
-        case ops.PING, []:
-            return codes.OK, None
         case ops.CHILDREN, [str(path), int(limit), after, int(cursor), bool(data)]:
             assert after is None or isinstance(after, str)
             return queries.children(
