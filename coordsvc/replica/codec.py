@@ -11,6 +11,7 @@ import msgpack
 from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData
 from coordsvc.base.ids import Index, SessionId, Term
+from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.raft import membership
 from coordsvc.raft.messages import Entry, HardState, SnapshotMeta
@@ -25,7 +26,6 @@ _META_FIELDS: Final = 4
 """Of what a snapshot stands for, between members. In a file the names of the cluster follow, and
 where in the log the membership stands."""
 
-_pack: Final = msgpack.Packer(use_bin_type=True, autoreset=True).pack
 _unpack: Final = msgpack.unpackb
 
 
@@ -34,17 +34,17 @@ def command_prefix(session: SessionId) -> bytes:
 
     A command is the array [session, request]; the request is the client's array, byte for byte.
     """
-    return b"\x92" + _packed(session)
+    return b"\x92" + pack(session)
 
 
 def internal_command(op: int, tag: int, *arguments: Value) -> bytes:
     """Return a command that the service itself proposes; `tag` stands in for the serial."""
-    return _packed([0, [op, tag, tag, *arguments]])
+    return pack([0, [op, tag, tag, *arguments]])
 
 
 def encode_hard_state(state: HardState) -> bytes:
     """Return term and vote as the log on disk keeps them."""
-    return _packed([state.term, state.vote])
+    return pack([state.term, state.vote])
 
 
 def decode_hard_state(data: bytes) -> HardState:
@@ -80,7 +80,7 @@ def encode_meta(meta: SnapshotMeta, names: Names | None = None) -> bytes:
     None: it is for programs that have version 1 of the state only, which take nothing more.
     """
     fields = meta_fields(meta)
-    return _packed(fields if names is None else [*fields, names, meta.members_index])
+    return pack(fields if names is None else [*fields, names, meta.members_index])
 
 
 def decode_meta(data: bytes) -> SnapshotMeta:
@@ -131,7 +131,7 @@ class EntryEncoder:
         """Return `entries` as one MessagePack array."""
         last = entries[-1] if entries else None
         if last is None or last is not self._last or len(entries) != self._count:
-            self._bytes = _packed(entries)
+            self._bytes = pack(entries)
             self._last = last
             self._count = len(entries)
         return self._bytes
@@ -229,8 +229,3 @@ def _joined(records: list[tuple[Index, Index, bytes]]) -> tuple[Index, list[Entr
         del log[first - base - 1 :]
         log += entries
     return base, log
-
-
-def _packed(value: object) -> bytes:
-    data: bytes = _pack(value)
-    return data

@@ -17,6 +17,7 @@ import msgpack
 from coordsvc.base import limits, paths
 from coordsvc.base.errors import CorruptData
 from coordsvc.base.ids import Index, Millis, SessionId
+from coordsvc.base.packing import pack
 from coordsvc.state import rows, versions
 from coordsvc.state.events import Event
 from coordsvc.state.expiry import Expiry
@@ -57,29 +58,21 @@ class Parts:
     history: History
 
 
-def _pack(value: object) -> bytes:
-    packed: bytes = _packer.pack(value)
-    return packed
-
-
-_packer = msgpack.Packer(use_bin_type=True, autoreset=True)
-
-
 def _encode_node(path: str, node: Znode) -> bytes:
-    return _pack((_NODE, *rows.node_row(path, node)))
+    return pack((_NODE, *rows.node_row(path, node)))
 
 
 def _encode_node_1(path: str, node: Znode) -> bytes:
     """As version 1 has it, whose programs take no more fields."""
-    return _pack((_NODE, *rows.node_row(path, node)[: rows.NODE_FIELDS_1]))
+    return pack((_NODE, *rows.node_row(path, node)[: rows.NODE_FIELDS_1]))
 
 
 def _encode_session(session_id: SessionId, session: Session) -> bytes:
-    return _pack((_SESSION, *rows.session_row(session_id, session)))
+    return pack((_SESSION, *rows.session_row(session_id, session)))
 
 
 def _encode_lock(path: str, lock: Lock) -> bytes:
-    return _pack((_LOCK, *rows.lock_row(path, lock)))
+    return pack((_LOCK, *rows.lock_row(path, lock)))
 
 
 class Capture:
@@ -112,7 +105,7 @@ class Capture:
             parts.history.compacted,
         )
         self._rows: Iterator[bytes] | None = self._all_rows(
-            _pack(header), list(parts.expiry.containers.due_at.items()), parts.history.events
+            pack(header), list(parts.expiry.containers.due_at.items()), parts.history.events
         )
 
     def next_chunk(self) -> bytes | None:
@@ -148,11 +141,11 @@ class Capture:
                 row = sweep.take()
         for path, due_ms in containers:
             count += 1
-            yield _pack((_CONTAINER, path, due_ms))
+            yield pack((_CONTAINER, path, due_ms))
         for event in events:
             count += 1
-            yield _pack((_EVENT, *rows.event_row(event)[: self._event_fields]))
-        yield _pack((_END, count))
+            yield pack((_EVENT, *rows.event_row(event)[: self._event_fields]))
+        yield pack((_END, count))
 
 
 def load(chunks: Iterable[bytes]) -> Parts:
@@ -179,7 +172,7 @@ def fingerprint(chunks: Iterable[bytes]) -> str:
     total = 0
     try:
         for row in _arrays(chunks):
-            total += int.from_bytes(blake2b(_pack(row), digest_size=_FINGERPRINT_BYTES).digest())
+            total += int.from_bytes(blake2b(pack(row), digest_size=_FINGERPRINT_BYTES).digest())
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise CorruptData(f"not an image of the state: {error!r}") from error
     return f"{total % (1 << 8 * _FINGERPRINT_BYTES):0{2 * _FINGERPRINT_BYTES}x}"

@@ -37,7 +37,11 @@ class FrameError(Exception):
 
 def encode_frame(value: object) -> bytes:
     """Return `value` as one frame."""
-    body: bytes = pack(value)
+    return frame_of(pack(value))
+
+
+def frame_of(body: bytes) -> bytes:
+    """Return one value that is packed already as a frame."""
     size = len(body)
     return (HEADS[size] if size < SHORT_BYTES else head_of(size)) + body
 

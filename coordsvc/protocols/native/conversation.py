@@ -11,6 +11,7 @@ from typing import Final
 
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
+from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.protocols.identity import with_super
 from coordsvc.protocols.native.greeting import Hello, HelloError, read_hello
@@ -39,13 +40,7 @@ from coordsvc.state.foreign import fault_of
 from coordsvc.state.results import Applied
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import (
-    FrameError,
-    FrameSplitter,
-    decode,
-    encode_frame,
-    pack,
-)
+from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode, frame_of
 
 _GREETING: Final = 0  # waits for HELLO
 _ATTACHING: Final = 1  # HELLO is being carried out; requests behind it wait
@@ -491,7 +486,7 @@ class NativeConversation:
             return self._hall.events.frames(messages)
         if not messages:
             return b""
-        frame = encode_frame(messages)
+        frame = frame_of(pack(messages))
         if len(frame) <= limits.FRAME_BYTES_MAX:
             return frame
-        return b"".join(encode_frame([message]) for message in messages)
+        return b"".join(frame_of(pack([message])) for message in messages)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from coordsvc.base import limits
+from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.state.events import Event
 from coordsvc_client.wire import ops
-from coordsvc_client.wire.framing import frame_of_packed, pack
+from coordsvc_client.wire.framing import frame_of_packed
 
 NUMBERS_MAX: Final = 1_000
 """Of watches whose message about one event is remembered."""

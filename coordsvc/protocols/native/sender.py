@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from coordsvc.base.packing import pack
 from coordsvc.protocols.identity import authenticate
 from coordsvc.protocols.native.greeting import HelloError
 from coordsvc.state import versions
 from coordsvc.state.acl import Who
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import pack
 
 _FREE: Final = frozenset({ops.RELEASE, ops.CLOSE})
 """What a session may always do with its own."""

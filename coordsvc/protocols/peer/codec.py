@@ -11,6 +11,7 @@ from typing import Any, Final, TypeAlias
 import msgpack
 
 from coordsvc.base.errors import RemoteProtocolError
+from coordsvc.base.packing import pack
 from coordsvc.raft import messages as raft
 from coordsvc.raft.membership import info_fields, info_from
 from coordsvc.raft.messages import AppendReply, AppendRequest
@@ -23,13 +24,12 @@ from coordsvc.replica.messages import PeerMessage
 # raises there, and `decode` makes a RemoteProtocolError of it.
 Raw: TypeAlias = Any  # type: ignore[explicit-any]
 
-_pack: Final = msgpack.Packer(use_bin_type=True, autoreset=True).pack
 _unpack: Final = msgpack.unpackb
 
 
 def encode(message: PeerMessage, encoder: EntryEncoder) -> bytes:
     """Return `message` as one frame, its length in front."""
-    body: bytes = _pack(_fields_of(message, encoder))
+    body = pack(_fields_of(message, encoder))
     return len(body).to_bytes(4, "big") + body
 
 

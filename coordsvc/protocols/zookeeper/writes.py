@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Final
-
-import msgpack
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Serial
+from coordsvc.base.packing import pack
 from coordsvc.base.paths import fault_of
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
@@ -34,8 +32,6 @@ from coordsvc.protocols.zookeeper.records import (
 )
 from coordsvc.state import acl
 from coordsvc.state.acl import Who
-
-pack: Final[Callable[[object], bytes]] = msgpack.Packer(use_bin_type=True, autoreset=True).pack
 
 WRITES: Final = frozenset(
     {
