@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import Enum
+from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc_client.lease import Lease
@@ -88,6 +89,10 @@ class Claim:
 ClaimListener: TypeAlias = Callable[[Claim], None]
 
 
+def _tell_nobody(_claim: Claim) -> None:
+    """Stand for the listener of a claim that was released."""
+
+
 class ClaimTable:
     """The claims of one session."""
 
@@ -136,22 +141,24 @@ class ClaimTable:
         note: str,
     ) -> Claim:
         """Claim a lock. The claim tells `changed` of its fate until it is released or abandoned."""
-
-        def acquired(code: int, _revision: int, value: object) -> None:
-            del self._asking[claim]
-            self._receive_acquired(claim, code, value, verify=request.sends > 1)
-            if not self._asking:
-                self._early.clear()
-
         claim = Claim(path, changed)
-        request = self._requests.mutate(ops.ACQUIRE, (path, shared, wait, delay_ms, note), acquired)
-        self._asking[claim] = request
+        args = (path, shared, wait, delay_ms, note)
+        self._asking[claim] = self._requests.mutate(
+            ops.ACQUIRE, args, partial(self._answered, claim)
+        )
         return claim
+
+    def _answered(self, claim: Claim, code: int, _revision: int, value: object) -> None:
+        request = self._asking.pop(claim)
+        self._receive_acquired(claim, code, value, verify=request.sends > 1)
+        if not self._asking:
+            self._early.clear()
 
     def release(self, claim: Claim, done: Done) -> None:
         """Give up a claim that the server knows; `done` hears when it has forgotten it."""
         assert claim.request > 0, "a claim without an answer can only be abandoned"
         claim.abandoned = True
+        claim.changed = _tell_nobody  # or claim and listener keep each other until a collection
         claim.end(codes.OK)
         self._claims.pop((claim.path, claim.request), None)
         self._requests.mutate(ops.RELEASE, (claim.path, claim.request), done)

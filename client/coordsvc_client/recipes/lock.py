@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 from collections.abc import Callable
 from types import TracebackType
@@ -95,17 +94,20 @@ class Held:
             return
         self._tell(self._at_end)
         self.released = not self.lost
-        released = asyncio.get_running_loop().create_future()
+        loop = asyncio.get_running_loop()
+        over: asyncio.Future[None] = loop.create_future()
 
-        def done(code: int, _revision: int, _value: object) -> None:
-            if not released.done():
-                released.set_result(code)
+        def done(*_answer: object) -> None:
+            if not over.done():
+                over.set_result(None)
 
         self._client.link.conversation.claims.release(self._claim, done)
         self._client.link.poke()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self._client.timeout_ms / 1000):
-                await released
+        patience = loop.call_later(self._client.timeout_ms / 1000, done)
+        try:
+            await over
+        finally:
+            patience.cancel()
 
     def _changed(self, claim: Claim) -> None:
         assert claim.state is ClaimState.GONE, "a held claim can only end"
@@ -142,8 +144,10 @@ async def acquire(
     if client.session == ops.NO_SESSION:
         raise BadRequest("a client without a session has no locks", path=path)
     attempt = _Attempt(client, path, shared=shared, wait=wait, note=note, delay=delay)
+    if wait is None:
+        return await attempt.run()
     # Also whether it is free at once somebody has to say.
-    limit = None if wait is None else (ms_of(wait) or client.timeout_ms) / 1000
+    limit = (ms_of(wait) or client.timeout_ms) / 1000
     try:
         async with asyncio.timeout(limit):
             return await attempt.run()

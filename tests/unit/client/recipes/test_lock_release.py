@@ -1,0 +1,47 @@
+"""Giving a lock back: how long it waits, and what is left of it."""
+
+import asyncio
+import gc
+
+import pytest
+
+from coordsvc_client.claims import Claim
+from tests.unit.client.fakecluster import FakeCluster
+from tests.unit.client.virtual_loop import virtual
+
+
+@virtual
+async def test_a_release_waits_for_the_timeout_at_most_and_is_heard_later():
+    cluster, loop = FakeCluster(), asyncio.get_running_loop()
+    async with await cluster.connect() as c:
+        c.timeout_ms = 1_000
+        async with asyncio.timeout(5), c.lock("/l"):
+            cluster.down.add("n1")
+            cluster.drop()
+            left_at = loop.time()
+        assert loop.time() - left_at == pytest.approx(1)
+        assert cluster.locks["/l"]
+        cluster.down.clear()
+        await asyncio.sleep(3)
+        assert not cluster.locks.get("/l")
+
+
+def claims_and_timers():
+    return sum(
+        type(each) is Claim or (type(each) is asyncio.TimerHandle and not each.cancelled())
+        for each in gc.get_objects()
+    )
+
+
+@virtual
+async def test_locks_that_were_given_back_leave_no_timer_and_nothing_for_the_collector():
+    async with await FakeCluster().connect() as c:
+        gc.disable()
+        try:
+            before = claims_and_timers()
+            for _ in range(50):
+                async with c.lock("/l"):
+                    pass
+            assert claims_and_timers() - before < 5
+        finally:
+            gc.enable()
