@@ -40,15 +40,16 @@ DRAIN_S: Final = 1.0
 
 # On macOS, CLOCK_MONOTONIC runs on in sleep; `time.monotonic` is another clock and stands still.
 _BOOT_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", -1))
+_clock_ns: Final[Callable[[int], int]] = getattr(
+    time, "clock_gettime_ns", lambda _clock: time.monotonic_ns()
+)
 
 log: logging.Logger = logging.getLogger("coordsvc_client")
 
 
 def suspend_aware_ms() -> int:
     """Return milliseconds of a clock that runs on while the machine sleeps, where there is one."""
-    if _BOOT_CLOCK >= 0:
-        return time.clock_gettime_ns(_BOOT_CLOCK) // 1_000_000
-    return time.monotonic_ns() // 1_000_000
+    return _clock_ns(_BOOT_CLOCK) // 1_000_000
 
 
 class Wire(asyncio.Protocol):

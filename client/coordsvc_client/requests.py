@@ -182,11 +182,11 @@ class RequestQueue:
             try:
                 if request.consistency == MUTATION:
                     floor = floor or self._floor()
-                    body: bytes = pack((request.op, request.serial, floor, *request.args))
+                    body: bytes = pack([request.op, request.serial, floor, *request.args])
                 else:
                     level = request.consistency
                     least = 0 if level == ops.STALE else revision
-                    body = pack((request.op, request.serial, level, least, *request.args))
+                    body = pack([request.op, request.serial, level, least, *request.args])
             except (TypeError, ValueError, OverflowError) as error:
                 self._refuse(request, codes.BAD_ARGUMENTS, f"no argument of that kind: {error}")
                 continue

@@ -15,7 +15,7 @@ from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, 
 from coordsvc_client.link import Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
-from coordsvc_client.requests import Done
+from coordsvc_client.requests import MUTATION, Done
 from coordsvc_client.stream import WatchStream
 from coordsvc_client.wire import codes, ops
 
@@ -164,7 +164,7 @@ class SessionClient:
                 await self._bodies_ended()
                 with contextlib.suppress(CoordError):
                     limit = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)
-                    await self._exchange(ops.CLOSE, (), None, None, limit / 1000)
+                    await self.request(ops.CLOSE, (), timeout=limit / 1000)
         finally:
             try:
                 await self.link.close()
@@ -237,18 +237,8 @@ class SessionClient:
             CoordError: the answer is not OK; `path` is what the error is said to be about.
 
         """
-        if self._closed:
+        if self._closed and not (self._closer and op == ops.CLOSE):
             raise Closed("the client has been closed", path=path)
-        return await self._exchange(op, args, path, consistency, timeout)
-
-    async def _exchange(
-        self,
-        op: int,
-        args: tuple[object, ...],
-        path: str | None,
-        consistency: Consistency | None,
-        timeout: Seconds | None,
-    ) -> tuple[int, object]:
         requests = self._conversation.requests
         if requests.is_full:
             raise Unavailable("too many requests are waiting", code=codes.OVERLOADED, path=path)
@@ -262,27 +252,33 @@ class SessionClient:
         if op in ops.WRITES:
             if self.session == ops.NO_SESSION:
                 raise BadRequest("a client without a session only reads", path=path)
-            request = requests.mutate(op, args, done, deadline=deadline)
+            level = MUTATION
         else:
             level = CONSISTENCIES.get(consistency or "linearizable", -1)
             if level < 0:
                 raise BadRequest(f"consistency is one of {', '.join(CONSISTENCIES)}", path=path)
-            request = requests.read(op, args, done, consistency=level, deadline=deadline)
+        request = requests.ask(op, args, done, level, deadline)
         self.link.poke()
         try:
             code, revision, value = await answer
         except asyncio.CancelledError:
             requests.withdraw(request)
             raise
-        if code == codes.STOPPING and self._closed:
-            raise Closed("the client has been closed", path=path)
-        if code == codes.NO_NODE and op in (ops.CREATE, ops.PUT):
-            value = "its parent is not there; parents=True creates it too"
         if code != codes.OK:
-            if code in _LATE and value is None:
-                value = self._why_late(timeout)
-            raise error_for(code, value, path=path)
+            raise self._error(op, code, value, path=path, timeout=timeout)
         return revision, value
+
+    def _error(
+        self, op: int, code: int, text: object, *, path: str | None, timeout: Seconds | None
+    ) -> CoordError:
+        """Return the error that an answer stands for, with what this client can add to it."""
+        if code == codes.STOPPING and self._closed:
+            return Closed("the client has been closed", path=path)
+        if code == codes.NO_NODE and op in (ops.CREATE, ops.PUT):
+            text = "its parent is not there; parents=True creates it too"
+        elif code in _LATE and text is None:
+            text = self._why_late(timeout)
+        return error_for(code, text, path=path)
 
     def _why_late(self, timeout: Seconds | None) -> str:
         """Return how long an answer was awaited, and what keeps this client from the cluster."""
