@@ -1,9 +1,8 @@
 """The same workloads on other services and on ours, side by side in one run.
 
 All clusters stand at the same time, and each row of each round drives one after another, so
-that whatever else this machine does falls on all of them alike. Idle sessions are held on one
-cluster at a time, as keeping them alive takes processor time. What ends or fills a cluster has a
-cluster to itself.
+that whatever else this machine does falls on all of them alike. So idle sessions are held on all
+of them at once. What ends or fills a cluster has a cluster to itself.
 """
 
 from __future__ import annotations
@@ -38,6 +37,8 @@ SECONDS = 1.0
 WARM_S = 0.3
 CLIENTS_OPEN_MAX = 256
 """Our load generator keeps connections for the next round of a row; more are dropped."""
+BRISK_LOCKS_MAX, LONGER = 256, 5
+"""With more at once a peer's cycle takes up to a second: all are measured so many times as long."""
 
 Measures = dict[tuple[Load, str], list[Measure]]
 """By load and service, one for each round."""
@@ -85,11 +86,9 @@ def compare_loops(
     """Return closed loops and fan-outs of everybody, interleaved."""
     if not rows:
         return []
-    measures: Measures = {}
     loads = list(dict.fromkeys(row.load for row in rows))
     plain = [load for load in loads if not load.idle_sessions]
     among = [load for load in loads if load.idle_sessions]
-    rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
     with (
         contextlib.ExitStack() as running,
         Nodes(options.folder / "side") as nodes,
@@ -103,21 +102,38 @@ def compare_loops(
         require_alike(peers, options.folder)
         workloads.fill_keys(generator, nodes)
         drivers: list[Driver] = [
-            Ours(nodes, generator, holder),
+            Ours(nodes, generator, holder, awaited=options.awaited),
             *(Theirs(peer, progress) for peer in peers),
         ]
-        for number in range(rounds if plain else 0):
-            for load in plain:
-                random.shuffle(drivers)
-                for driver in drivers:
-                    _measure(driver, load, seconds, measures)
-            progress.say(f"round {number + 1} of {rounds} done")
-        for driver in drivers if among else ():
-            with driver.idle_sessions(max(load.idle_sessions for load in among)):
-                for load in among * rounds:
-                    _measure(driver, load, seconds, measures)
-            progress.say(f"{driver.name} among idle sessions: done")
+        measures = in_turns(drivers, plain, options, progress)
+        measures |= in_turns(drivers, among, options, progress)
     return [_comparison(row, measures) for row in rows]
+
+
+def in_turns(
+    drivers: Sequence[Driver],
+    loads: Sequence[Load],
+    options: argparse.Namespace,
+    progress: Progress,
+) -> Measures:
+    """Return all rounds of loads that want the same number of idle sessions."""
+    measures: Measures = {}
+    if not loads:
+        return measures
+    (sessions,) = {load.idle_sessions for load in loads}
+    rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
+    with contextlib.ExitStack() as held:
+        for driver in drivers if sessions else ():
+            held.enter_context(driver.idle_sessions(sessions))
+            progress.say(f"{driver.name} holds {sessions:,} idle sessions")
+        for number in range(rounds):
+            for load in loads:
+                is_slow = load.subject == "lock" and load.outstanding > BRISK_LOCKS_MAX
+                for driver in random.sample(drivers, len(drivers)):
+                    found = driver.drive(load, seconds * LONGER if is_slow else seconds)
+                    measures.setdefault((load, driver.name), []).append(found)
+            progress.say(f"round {number + 1} of {rounds} done")
+    return measures
 
 
 def _comparison(row: Row, measures: Measures) -> Comparison:
@@ -134,7 +150,10 @@ class Ours:
 
     name = OURS
 
-    def __init__(self, nodes: Nodes, generator: LoadGenerator, holder: LoadGenerator) -> None:
+    def __init__(
+        self, nodes: Nodes, generator: LoadGenerator, holder: LoadGenerator, *, awaited: bool
+    ) -> None:
+        self._awaited = awaited
         self._nodes = nodes
         self._generator = generator
         self._holder = holder
@@ -145,7 +164,9 @@ class Ours:
         if load.subject == "watch":
             wanted = fanout.Fanout(load.outstanding, load.door)
             return fanout.run_fanout(generator, nodes, wanted, seconds=seconds)[0]
-        loop = workloads.Loop(load.subject, load.outstanding, load.connections or 1, load.door)
+        loop = workloads.Loop(
+            load.subject, load.outstanding, load.connections or 1, load.door, self._awaited
+        )
         found = workloads.run_loop(generator, nodes, loop, seconds=seconds, warm_s=WARM_S)
         if loop.connections > CLIENTS_OPEN_MAX:
             generator.run("drop_clients")
@@ -202,10 +223,6 @@ class Theirs:
 Driver = Ours | Theirs
 
 
-def _measure(driver: Driver, load: Load, seconds: float, measures: Measures) -> None:
-    measures.setdefault((load, driver.name), []).append(driver.drive(load, seconds))
-
-
 def main(options: argparse.Namespace) -> None:
     """Compare, print, and write what was found."""
     folder = find_folder()
@@ -230,6 +247,9 @@ def _tell(
     found: Sequence[Comparison], services: Sequence[str], options: argparse.Namespace
 ) -> None:
     report.print_comparisons(found, services)
+    print("our closed loops", "awaited their calls" if options.awaited else "asked by `submit`")
     if options.out:
         rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
-        report.write_results(options.out, found, services, rounds=rounds, seconds=seconds)
+        report.write_results(
+            options.out, found, services, rounds=rounds, seconds=seconds, awaited=options.awaited
+        )

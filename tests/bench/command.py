@@ -33,7 +33,13 @@ from tests.bench.proc import describe_machine, raise_file_limit
 
 Action = Callable[[argparse.Namespace], None]
 
-LOOPS = {"write": ("write",), "read": ("read", "local"), "lock": ("lock",), "churn": ("churn",)}
+LOOPS = {
+    "write": workloads.matrix(["write"]),
+    "read": workloads.matrix(["read", "local"]),
+    "lock": workloads.matrix(["lock"]),
+    "churn": workloads.matrix(["churn"]),
+    "client": workloads.both_ways(),
+}
 
 
 def quick(options: argparse.Namespace) -> None:
@@ -54,13 +60,13 @@ def quick(options: argparse.Namespace) -> None:
 
 
 def loops(options: argparse.Namespace) -> None:
-    """One workload in all forms."""
+    """The closed loops of one subject."""
     with Nodes(options.folder) as nodes, LoadGenerator() as generator:
         workloads.fill_keys(generator, nodes)
         found = workloads.rounds_of(
             generator,
             nodes,
-            workloads.matrix(LOOPS[options.subject]),
+            LOOPS[options.subject],
             rounds=options.rounds or 3,
             seconds=options.seconds or 1.0,
         )
@@ -87,6 +93,7 @@ SUBJECTS: dict[str, tuple[Action, str]] = {
     "read": (loops, "linearizable and local reads"),
     "lock": (loops, "lock and unlock, uncontended"),
     "churn": (loops, "create and delete"),
+    "client": (loops, "what it costs to await calls, beside asking through `submit`"),
     "watch": (watch, "one write to the last of many watchers"),
     "sessions": (memory.sessions, "10,000 idle sessions: memory, cost while writing"),
     "failover": (failover.main, "outage of writes when the leader is killed, or falls silent"),
@@ -126,6 +133,9 @@ def parser() -> argparse.ArgumentParser:
     found.add_argument("--stop", action="store_true", help="failover: SIGSTOP instead of SIGKILL")
     found.add_argument(
         "--against", metavar="PEERS", help="compare with other services: etcd,zookeeper"
+    )
+    found.add_argument(
+        "--awaited", action="store_true", help="with --against: our closed loops await their calls"
     )
     found.add_argument("--only", default="", help="tables: only rows whose name contains this")
     found.add_argument(

@@ -14,15 +14,15 @@ import os
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 
 import uvloop
 
-from coordsvc_client import connect
-from coordsvc_client.client import TreeClient
+from coordsvc_client import Client, connect
 from coordsvc_client.watching import Watch
 from coordsvc_client.wire import codes, ops
 from tests.bench import proc
+from tests.bench.awaited import Worker
 from tests.bench.bare import Bare, connect_bare
 from tests.bench.figures import quantile
 from tests.bench.flows import FLOWS, ROOT, Json, Run, key
@@ -78,20 +78,20 @@ class Generator:
     """Carries out jobs, keeping connections from one to the next where it can."""
 
     def __init__(self) -> None:
-        self._clients: list[TreeClient] = []
+        self._clients: list[Client] = []
         self._shape: tuple[object, ...] = ()
         self._sessions: list[Bare] = []
         self._watching: list[Bare] = []
         self._pinging: asyncio.Task[None] | None = None
 
-    async def clients(self, addresses: list[str], count: int) -> list[TreeClient]:
+    async def clients(self, addresses: list[str], count: int) -> list[Client]:
         """Return `count` connected clients, one address each."""
         shape = (*addresses, count)
         if shape != self._shape:
             await self.drop_clients({})
             gate = asyncio.Semaphore(64)
 
-            async def one(number: int) -> TreeClient:
+            async def one(number: int) -> Client:
                 async with gate:
                     return await connect(
                         addresses[number % len(addresses)],
@@ -116,9 +116,8 @@ class Generator:
         outstanding = int(str(job["outstanding"]))
         clients = await self.clients(_addresses(job), int(str(job["connections"])))
         run = Run(job)
-        flow = FLOWS[str(job["workload"])]
-        for number in range(outstanding):
-            flow(run, clients[number % len(clients)], number).start()
+        askers = [clients[number % len(clients)] for number in range(outstanding)]
+        ended = _begin(run, askers, str(job["workload"]), awaited=bool(job["awaited"]))
         await asyncio.sleep(float(str(job["warm_s"])))
         before = Snap(_pids(job))
         run.measuring = True
@@ -126,7 +125,7 @@ class Generator:
         run.measuring = False
         after = Snap(_pids(job))
         run.going = False
-        await run.quiet.wait()
+        await ended
         return {
             **before.until(after, len(run.times)),
             **spread_of(run.times),
@@ -308,7 +307,7 @@ class Deliveries:
             self._all.set()
 
     async def watch(
-        self, addresses: list[str], path: str, count: int, *, library: bool, writer: TreeClient
+        self, addresses: list[str], path: str, count: int, *, library: bool, writer: Client
     ) -> Callable[[], Coroutine[None, None, None]]:
         """Have `count` connections watch `path`; return what ends them."""
         if not library:
@@ -347,7 +346,7 @@ class Deliveries:
         return close_clients
 
     async def round(
-        self, writer: TreeClient, path: str, value: bytes, count: int
+        self, writer: Client, path: str, value: bytes, count: int
     ) -> tuple[float, float, float]:
         """Write once; return seconds to the first and the last delivery, and to the answer."""
         self._count, self._wanted = 0, count
@@ -368,6 +367,16 @@ class Deliveries:
             last = time.perf_counter()
             await answered.wait()
         return self._first - began, last - began, wrote - began
+
+
+def _begin(run: Run, askers: list[Client], workload: str, *, awaited: bool) -> Awaitable[object]:
+    """Have each of them keep one operation outstanding; return what waits until all have ended."""
+    if awaited:
+        workers = [Worker(run, client, number) for number, client in enumerate(askers)]
+        return asyncio.gather(*(worker.work(workload) for worker in workers))
+    for number, client in enumerate(askers):
+        FLOWS[workload](run, client, number).start()
+    return run.quiet.wait()
 
 
 async def _write_and_read(address: str, expect: str) -> None:

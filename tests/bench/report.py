@@ -80,6 +80,7 @@ def write_results(
     *,
     rounds: int,
     seconds: float,
+    awaited: bool = False,
 ) -> None:
     """Write OUT.json and OUT.svg."""
     out.parent.mkdir(parents=True, exist_ok=True)
@@ -94,6 +95,7 @@ def write_results(
             "value_bytes": workloads.VALUE_BYTES,
             "rounds": rounds,
             "seconds": seconds,
+            "awaited": awaited,
         },
         "rows": [comparison.as_dict() for comparison in found],
     }

@@ -33,11 +33,13 @@ class Loop:
     outstanding: int
     connections: int
     door: str = "leader"
+    awaited: bool = False
+    """Whether tasks await the client's methods; else callbacks ask through `submit`."""
 
     @property
     def title(self) -> str:
         """Return how a table names it."""
-        return f"{TITLES[self.workload]}, {self.door}"
+        return f"{TITLES[self.workload]}, {self.door}{', awaited' if self.awaited else ''}"
 
 
 def matrix(workloads: Iterable[str]) -> list[Loop]:
@@ -61,6 +63,16 @@ def selection() -> list[Loop]:
     loops += [Loop("lock", w, 1) for w in (1, 64, 256)]
     loops += [Loop(workload, 64, 1, "follower") for workload in ("write", "read", "local")]
     return loops
+
+
+def both_ways() -> list[Loop]:
+    """Return every workload asked through `submit` and awaited, side by side."""
+    return [
+        Loop(workload, outstanding, connections, awaited=awaited)
+        for workload in TITLES
+        for outstanding, connections in ((1, 1), (64, 1), (64, 64))
+        for awaited in (False, True)
+    ]
 
 
 def fill_keys(generator: LoadGenerator, nodes: Nodes) -> None:
@@ -107,6 +119,7 @@ def run_loop(
         workload=loop.workload,
         outstanding=loop.outstanding,
         connections=loop.connections,
+        awaited=loop.awaited,
         warm_s=warm_s,
         measure_s=seconds,
         keys=KEYS,

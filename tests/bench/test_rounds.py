@@ -1,0 +1,72 @@
+"""How rounds are driven: in which order, for how long, and that what is counted was done."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import cast
+
+import pytest
+
+from coordsvc_client import connect
+from tests.bench import against, workloads
+from tests.bench.command import parser
+from tests.bench.generator import LoadGenerator
+from tests.bench.goals import Load
+from tests.bench.load import Generator
+from tests.bench.nodes import Nodes
+
+
+class Noting:
+    """A service that only notes what is done with it."""
+
+    def __init__(self, name: str, notes: list[str]) -> None:
+        self.name, self._notes = name, notes
+
+    def drive(self, _load: Load, seconds: float) -> None:
+        self._notes.append(f"{self.name} {seconds:g} s")
+
+    @contextlib.contextmanager
+    def idle_sessions(self, count: int) -> Iterator[None]:
+        self._notes.append(f"{count} held")
+        yield
+        self._notes.append("let go")
+
+
+def steps_of(load: Load) -> list[set[str]]:
+    """Return what two services are made to do in two rounds, two notes at a time."""
+    notes: list[str] = []
+    drivers = cast("list[against.Driver]", [Noting(name, notes) for name in "ab"])
+    against.in_turns(drivers, [load], parser().parse_args(["--rounds", "2"]), against.Progress())
+    return [set(notes[at : at + 2]) for at in range(0, len(notes), 2)]
+
+
+def test_services_take_turns_among_idle_sessions_too() -> None:
+    both = {"a 1 s", "b 1 s"}
+    assert steps_of(Load("write", 64, idle_sessions=9)) == [{"9 held"}, both, both, {"let go"}]
+
+
+def test_a_thousand_locks_at_once_are_measured_longer_for_everybody() -> None:
+    assert steps_of(Load("lock", 1000, 1000)) == [{"a 5 s", "b 5 s"}] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("awaited", [False, True])
+async def test_every_durable_operation_counted_is_in_the_log(tmp_path: Path, awaited: bool) -> None:
+    with Nodes(tmp_path) as nodes, LoadGenerator() as filler:
+        workloads.fill_keys(filler, nodes)
+        generator = Generator()
+        job = {"addresses": nodes.addresses, "outstanding": 4, "connections": 2, "awaited": awaited}
+        job |= {"warm_s": 0, "measure_s": 0.2, "keys": workloads.KEYS, "value_bytes": 100}
+        async with connect(nodes.addresses) as witness:
+            for workload in workloads.TITLES:
+                before = witness.revision
+                found = await generator.loop(job | {"workload": workload})
+                await witness.get("/")
+                total = cast("int", found["total"])
+                entries = total * workloads.REQUESTS_PER_OPERATION.get(workload, 0)
+                assert total > 0
+                assert not found["errors"]
+                assert entries <= witness.revision - before <= entries + 10, "some are sessions'"
+        await generator.drop_clients({})
