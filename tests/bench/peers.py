@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from http.client import HTTPConnection
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
@@ -28,9 +29,7 @@ FOLDER_VARIABLE: Final = "COORDSVC_PEERS"
 UP_S: Final = 120
 IDLE_TTL_S: Final = 30
 HOLD_S_MAX: Final = 3_600
-CALM_LOOKS: Final = 2
-CALM_CPU_S: Final = 0.4
-"""Who opens sessions takes more of each second, who keeps ten thousand alive takes less."""
+LOOK_S: Final = 1.0
 
 
 def find_folder() -> Path:
@@ -155,24 +154,29 @@ class Peer(Driven):
         command = self.command("sessions", self.addresses, *arguments)
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as holder:
             try:
-                self._calmed(holder)
+                self._await_sessions(holder, count)
                 yield
                 if holder.poll() is not None:
                     raise PeersError(f"{self.name} lost idle sessions: not comparable")
             finally:
                 holder.kill()
 
-    def _calmed(self, holder: subprocess.Popen[bytes]) -> None:
-        """Wait until all sessions are opened: from then on their holder does little."""
+    def _await_sessions(self, holder: subprocess.Popen[bytes], count: int) -> None:
+        """Wait until all sessions are open: a peer that is still opening them would seem slow."""
         until = time.monotonic() + UP_S
-        spent, calm = 0.0, 0
-        while calm < CALM_LOOKS:
-            time.sleep(1)
+        while self.sessions_of(holder.pid) < count:
+            time.sleep(LOOK_S)
             if holder.poll() is not None or time.monotonic() > until:
                 raise PeersError(f"{self.name}: the idle sessions could not be opened")
-            now = proc.cpu_s(holder.pid)
-            calm = calm + 1 if now - spent < CALM_CPU_S else 0
-            spent = now
+        time.sleep(LOOK_S)  # the last few are connected, and yet to be answered
+
+    def sessions_of(self, holder_pid: int) -> int:
+        """Return about how many idle sessions there are: connections, or etcd's leases."""
+        if self.name == "zookeeper":
+            return len(list(Path(f"/proc/{holder_pid}/fd").iterdir()))
+        with contextlib.closing(HTTPConnection(self.leader_address, timeout=UP_S)) as http:
+            http.request("POST", "/v3/lease/leases", "{}")
+            return len(json.load(http.getresponse()).get("leases", ()))
 
     def first_write_after(self, began: float) -> float:
         """Return seconds from `began` until the running nodes take a write and show old data."""

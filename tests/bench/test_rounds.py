@@ -10,7 +10,7 @@ from typing import cast
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, workloads
+from tests.bench import against, peers, workloads
 from tests.bench.command import parser
 from tests.bench.generator import LoadGenerator
 from tests.bench.goals import Load
@@ -49,6 +49,19 @@ def test_services_take_turns_among_idle_sessions_too() -> None:
 
 def test_a_thousand_locks_at_once_are_measured_longer_for_everybody() -> None:
     assert steps_of(Load("lock", 1000, 1000)) == [{"a 5 s", "b 5 s"}] * 2
+
+
+def test_a_peer_is_not_measured_before_its_sessions_are_open(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "goload").touch()
+    monkeypatch.setenv("PEERS_STATE", str(tmp_path))
+    monkeypatch.setattr(peers, "LOOK_S", 0)
+    peer, counts = peers.Peer("zookeeper", tmp_path), [0, 10, 10, 10, 99, 100]
+    monkeypatch.setattr(peer, "command", lambda *_: ["sleep", "60"])
+    monkeypatch.setattr(peer, "sessions_of", lambda _pid: counts.pop(0))
+    with peer.idle_sessions(100):
+        assert counts == []
 
 
 @pytest.mark.slow
