@@ -154,6 +154,8 @@ def _end(number: int, _frame: FrameType | None) -> NoReturn:
 def main() -> int:
     """Run what the command line asks for; return the exit code."""
     options = parser().parse_args()
+    if options.awaited and not options.against:
+        parser().error("--awaited goes with --against; of ours alone, `client` shows both ways")
     action = SUBJECTS[options.subject][0] if not options.against else against.main
     raise_file_limit()
     signal.signal(signal.SIGTERM, _end)

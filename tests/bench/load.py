@@ -125,7 +125,7 @@ class Generator:
         run.measuring = False
         after = Snap(_pids(job))
         run.going = False
-        await ended
+        await asyncio.wait_for(ended, 3 * REQUEST_S)  # an awaited lock has no timeout of its own
         return {
             **before.until(after, len(run.times)),
             **spread_of(run.times),

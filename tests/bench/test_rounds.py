@@ -10,8 +10,8 @@ from typing import cast
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, peers, workloads
-from tests.bench.command import parser
+from tests.bench import against, load, peers, workloads
+from tests.bench.command import main, parser
 from tests.bench.generator import LoadGenerator
 from tests.bench.goals import Load
 from tests.bench.load import Generator
@@ -34,11 +34,11 @@ class Noting:
         self._notes.append("let go")
 
 
-def steps_of(load: Load) -> list[set[str]]:
+def steps_of(wanted: Load) -> list[set[str]]:
     """Return what two services are made to do in two rounds, two notes at a time."""
     notes: list[str] = []
     drivers = cast("list[against.Driver]", [Noting(name, notes) for name in "ab"])
-    against.in_turns(drivers, [load], parser().parse_args(["--rounds", "2"]), against.Progress())
+    against.in_turns(drivers, [wanted], parser().parse_args(["--rounds", "2"]), against.Progress())
     return [set(notes[at : at + 2]) for at in range(0, len(notes), 2)]
 
 
@@ -64,9 +64,21 @@ def test_a_peer_is_not_measured_before_its_sessions_are_open(
         assert counts == []
 
 
+def test_awaited_is_refused_where_it_would_change_nothing(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("sys.argv", ["bench", "limits", "--awaited"])
+    with pytest.raises(SystemExit):
+        main()
+    assert "--awaited goes with --against" in capsys.readouterr().err
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("awaited", [False, True])
-async def test_every_durable_operation_counted_is_in_the_log(tmp_path: Path, awaited: bool) -> None:
+async def test_every_durable_operation_counted_is_in_the_log(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, awaited: bool
+) -> None:
+    monkeypatch.delattr(load, "FLOWS" if awaited else "Worker")  # the other way is not taken
     with Nodes(tmp_path) as nodes, LoadGenerator() as filler:
         workloads.fill_keys(filler, nodes)
         generator = Generator()
