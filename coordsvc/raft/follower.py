@@ -74,13 +74,16 @@ class Follower:
 
         A leader that lives makes itself known over its new link before that.
         """
+        if self._core.leader is None:
+            self._campaign_soon()
+
+    def _campaign_soon(self) -> None:
         core = self._core
-        if core.leader is None:
-            pause = core.settings.heartbeat_ms
-            soon = core.now + core.chance.randrange(pause // 10, pause)
-            if core.settings.lease_reads:
-                soon = max(soon, core.sticky_until)  # our own vote is one that a lease counts on
-            core.election_deadline = min(core.election_deadline, soon)
+        pause = core.settings.heartbeat_ms
+        soon = core.now + core.chance.randrange(pause // 10, pause)
+        if core.settings.lease_reads:
+            soon = max(soon, core.sticky_until)  # our own vote is one that a lease counts on
+        core.election_deadline = min(core.election_deadline, soon)
 
     # Votes.
 
@@ -99,6 +102,10 @@ class Follower:
             granted = self._would_vote(sender, request)
             if granted:
                 core.hold_back()
+            elif request.term > core.term:
+                # Only its log is short. It has no leader either, and would vote for us, also if
+                # it has refused a moment ago, before it knew.
+                self._campaign_soon()
             term = request.term if granted else core.term
             core.out.send_now.append((sender, VoteReply(term, True, granted)))
             return

@@ -14,6 +14,7 @@ from coordsvc.raft.messages import (
     VoteRequest,
 )
 from coordsvc.raft.node import RaftSettings, Role
+from tests.scripts.raft_cluster import cluster_of
 from tests.scripts.raft_single import LATE, THREE, entry, node_of, sent, terms_of
 
 
@@ -181,6 +182,36 @@ def test_a_lost_link_to_the_leader_shortens_patience_and_frees_the_vote() -> Non
     node.step("n2", Heartbeat(1, 0, 0), 201)
     node.step("n3", VoteRequest(2, True, 0, 0), 202)
     assert not sent(node.ready(), VoteReply)[0].granted
+
+
+def test_the_longer_log_is_elected_soon_although_it_asked_too_early() -> None:
+    cluster = cluster_of(*THREE)
+    cluster.partition("n3")
+    cluster.elect("n1")
+    cluster.cut.clear()
+    longer, shorter = cluster.members["n2"].node, cluster.members["n3"].node
+    shorter.step("n1", Heartbeat(1, 0, 0), cluster.now)
+    cluster.crash("n1")
+    for node in (longer, shorter):  # refused: for the leader's sake, then for its log
+        node.link_lost("n1", cluster.now)
+        node.wake(cluster.now)
+        cluster.settle()
+    assert longer.role is shorter.role is Role.CANDIDATE
+    cluster.now += RaftSettings().heartbeat_ms
+    longer.wake(cluster.now)
+    cluster.settle()
+    assert longer.role is Role.LEADER
+
+
+def test_a_shorter_log_hurries_nobody_who_has_a_leader_or_a_later_term() -> None:
+    node = node_of(1, term=2)
+    patience = node.deadline()
+    node.step("n3", VoteRequest(2, True, 0, 0), 100)
+    assert node.deadline() == patience
+    node.step("n2", Heartbeat(2, 0, 0), 100)
+    patience = node.deadline()
+    node.step("n3", VoteRequest(3, True, 0, 0), 200)
+    assert node.deadline() == patience
 
 
 def test_an_offer_of_what_is_here_is_answered_at_once() -> None:
