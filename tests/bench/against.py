@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from tests.bench import alone, fanout, proc, report, workloads
+from tests.bench import alone, fanout, machine, proc, report, workloads
 from tests.bench.comparison import OURS, Comparison, figure_of
 from tests.bench.driven import PeersError, unless_it_stands_still
 from tests.bench.figures import Measure, Summary
@@ -39,6 +39,8 @@ CLIENTS_OPEN_MAX = 256
 """Our load generator keeps connections for the next round of a row; more are dropped."""
 BRISK_LOCKS_MAX, LONGER = 256, 5
 """With more at once a peer's cycle takes up to a second: all are measured so many times as long."""
+BARE = "bare"
+"""Stands for a service where the machine's own limit is measured."""
 
 Measures = dict[tuple[Load, str], list[Measure]]
 """By load and service, one for each round."""
@@ -132,6 +134,9 @@ def in_turns(
                 for driver in random.sample(drivers, len(drivers)):
                     found = driver.drive(load, seconds * LONGER if is_slow else seconds)
                     measures.setdefault((load, driver.name), []).append(found)
+                if (load.subject, load.outstanding) == ("watch", machine.RECEIVERS):
+                    limit = machine.bare_fanout(max(seconds, fanout.SECONDS_MIN))
+                    measures.setdefault((load, BARE), []).append(limit)
             progress.say(f"round {number + 1} of {rounds} done")
     return measures
 
@@ -139,7 +144,9 @@ def in_turns(
 def _comparison(row: Row, measures: Measures) -> Comparison:
     comparison = Comparison(row)
     for (load, service), taken in measures.items():
-        if load == row.load:
+        if (load, service) == (row.load, BARE):
+            comparison.bare = [figure_of(row, one) for one in taken]
+        elif load == row.load:
             comparison.figures[service] = [figure_of(row, one) for one in taken]
             comparison.summaries[service] = Summary.of(taken)
     return comparison

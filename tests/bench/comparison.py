@@ -19,6 +19,8 @@ class Comparison:
     figures: dict[str, list[float]] = field(default_factory=dict)
     """Per service, one figure per round; a service that was not asked is missing."""
     summaries: dict[str, Summary] = field(default_factory=dict)
+    bare: list[float] = field(default_factory=list)
+    """Per round, the figure of a program that only moves the bytes. No verdict depends on it."""
 
     def add(self, service: str, value: float) -> None:
         """Take in one figure."""
@@ -55,6 +57,7 @@ class Comparison:
         return {
             "row": asdict(self.row) | {"figure": self.row.figure.value, "goal": self.row.goal},
             "figures": self.figures,
+            "bare": self.bare,
             "medians": {name: self.of(name) for name in self.figures},
             "ratio": self.ratio,
             "met": self.is_met,

@@ -2,7 +2,8 @@
 
 Two clusters stand side by side. One stays small, the other grows; after each step both are
 probed in turn, again and again, and the leader's CPU per write is compared, 64 outstanding on one
-connection: the lower quartile of the rounds, as whatever else the machine does can only add to it.
+connection. The machine's speed changes from second to second, so rounds are short and many, and
+each is compared with its neighbour only. The first size is the same on both: it shows the noise.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from dataclasses import dataclass
 from statistics import median
 
 from tests.bench import large, proc
-from tests.bench.figures import print_table, quantile
+from tests.bench.figures import print_table
 from tests.bench.generator import LoadGenerator
 from tests.bench.memory import TREE
 from tests.bench.nodes import Nodes
@@ -27,8 +28,8 @@ WRITE = Loop("write", 64, 1)
 CHURN = Loop("churn", 64, 1)
 WIDE = "/bench/wide{number:07d}"
 """Beside the nodes that the probe creates and deletes: all are children of one parent."""
-ROUNDS = 7
-SECONDS = 0.5
+ROUNDS = 40
+SECONDS, WARM_S = 0.2, 0.05
 SETTLE_S_MAX = 60.0  # a snapshot of a million nodes takes ten seconds
 CALM_S, CALM_LOOKS, CALM_SHARE = 0.5, 6, 0.05
 """At rest is who uses no more than this share of a processor in so many looks."""
@@ -66,7 +67,8 @@ class Side:
 
     def cost(self, loop: Loop, seconds: float) -> float:
         """Return the leader's CPU µs per operation in one round."""
-        return run_loop(self.generator, self.nodes, loop, seconds=seconds).cpu_us["leader"]
+        found = run_loop(self.generator, self.nodes, loop, seconds=seconds, warm_s=WARM_S)
+        return found.cpu_us["leader"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,22 +88,28 @@ class Step:
 
     subject: str
     count: int
-    small_us: float
-    large_us: float
-    spread: float
-    """Of the ratios of single rounds, as a share of their median."""
+    pairs: Sequence[tuple[float, float]]
+    """Per round, CPU µs of the small and of the large cluster."""
 
     @property
-    def ratio(self) -> float:
-        """Return how many times more a write costs than beside the smallest size."""
-        return self.large_us / self.small_us
+    def ratios(self) -> list[float]:
+        """Return how many times more a write cost than beside the smallest size, in order."""
+        return sorted(large_us / small_us for small_us, large_us in self.pairs)
+
+    @property
+    def bounds(self) -> tuple[float, float]:
+        """Return between which ratios their true median lies, about 95 times in 100 (sign test)."""
+        ratios = self.ratios
+        beyond = max(0, int(len(ratios) / 2 - len(ratios) ** 0.5))
+        return ratios[beyond], ratios[-1 - beyond]
 
     @property
     def verdict(self) -> str:
-        """Return what the table says: ratios that scatter more than the bound prove nothing."""
-        if self.ratio <= FLAT:
+        """Return what the table says: ratios on both sides of the bound prove nothing."""
+        low, high = self.bounds
+        if high <= FLAT:
             return "flat"
-        return "not flat" if self.spread < 2 * (FLAT - 1) else "noisy"
+        return "not flat" if low > FLAT else "noisy"
 
 
 def growths(*, a_million: bool) -> list[Growth]:
@@ -142,19 +150,13 @@ def measure(
         now = count
         for side in (small, large):
             side.settle()
-        pairs = [
-            (small.cost(growth.loop, seconds), large.cost(growth.loop, seconds))
-            for _ in range(rounds)
-        ]
-        ratios = sorted(b / a for a, b in pairs)
-        middle = ratios[len(ratios) // 4 : -(len(ratios) // 4) or None]
-        yield Step(
-            growth.subject,
-            count,
-            quantile(sorted(a for a, _ in pairs), 0.25),
-            quantile(sorted(b for _, b in pairs), 0.25),
-            (middle[-1] - middle[0]) / median(ratios),
-        )
+        pairs = []
+        for number in range(rounds):
+            order = -1 if number % 2 else 1
+            costs = [side.cost(growth.loop, seconds) for side in (small, large)[::order]]
+            small_us, large_us = costs[::order]
+            pairs.append((small_us, large_us))
+        yield Step(growth.subject, count, pairs)
         print(f"  {growth.subject}: {count:,}", flush=True)
 
 
@@ -173,15 +175,14 @@ def main(options: argparse.Namespace) -> None:
                 sides.append(Side(nodes, generator, holder))
             steps += measure(growth, sides[0], sides[1], options)
     print_table(
-        ("as these grow", "count", "small µs", "large µs", "ratio", "spread", "verdict"),
+        ("as these grow", "count", "small µs", "large µs", "ratio", "95 % within", "verdict"),
         (
             [
                 step.subject,
                 f"{step.count:,}",
-                f"{step.small_us:.2f}",
-                f"{step.large_us:.2f}",
-                f"{step.ratio:.2f}",
-                f"{step.spread:.0%}",
+                *(f"{median(costs):.2f}" for costs in zip(*step.pairs, strict=True)),
+                f"{median(step.ratios):.2f}",
+                "{:.2f} to {:.2f}".format(*step.bounds),
                 step.verdict,
             ]
             for step in steps

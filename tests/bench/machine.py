@@ -26,7 +26,7 @@ import uvloop
 
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
 from tests.bench import fanout
-from tests.bench.figures import print_table, quantile, thousands
+from tests.bench.figures import Measure, print_table, quantile, thousands
 from tests.bench.generator import ROOT
 
 FILE_BYTES = 8 * 2**20
@@ -174,7 +174,7 @@ def receive(port: int, count: int) -> None:
                     os.write(sys.stdout.fileno(), b".")
 
 
-def fanout_rows(seconds: float) -> list[list[str]]:
+def bare_fanout(seconds: float) -> Measure:
     """Return how long it takes to send to many connections, one by one, until the last has read."""
     times = []
     with socket.create_server(("127.0.0.1", 0), backlog=RECEIVERS) as server:
@@ -193,14 +193,14 @@ def fanout_rows(seconds: float) -> list[list[str]]:
             for end in ends:
                 end.close()
     times.sort()
-    return [
-        [
-            f"{RECEIVERS:,} sends, until all are read",
-            thousands(len(times) / sum(times)),
-            thousands(quantile(times, 0.5) * 1e6),
-            thousands(quantile(times, 0.99) * 1e6),
-        ]
-    ]
+    return Measure(len(times) / sum(times), quantile(times, 0.5) * 1e6, quantile(times, 0.99) * 1e6)
+
+
+def fanout_rows(seconds: float) -> list[list[str]]:
+    """Return `bare_fanout` for the table."""
+    found = bare_fanout(seconds)
+    figures = (found.per_s, found.p50_us, found.p99_us)
+    return [[f"{RECEIVERS:,} sends, until all are read", *map(thousands, figures)]]
 
 
 def interpreter_rows(seconds: float) -> list[list[str]]:

@@ -27,6 +27,13 @@ def print_comparisons(found: Sequence[Comparison], services: Sequence[str]) -> N
     )
     print("CPU: µs per operation of leader + both followers + load generator, whose share follows")
     print_table(head, (_line(comparison, services) for comparison in found))
+    for comparison in found:
+        if comparison.bare:
+            row, bare = comparison.row, median(comparison.bare)
+            print(
+                f"{row.title}: bare sends and reads take {thousands(bare)} {row.figure.value},"
+                f" ours with its durable write {comparison.of(OURS) / bare:.2f} times that"
+            )
     met = sum(comparison.is_met for comparison in found)
     foreign = [s.foreign_cores for c in found for s in c.summaries.values()]
     print(

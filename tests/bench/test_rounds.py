@@ -5,15 +5,19 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, load, peers, workloads
+from tests.bench import against, growth, load, machine, peers, workloads
 from tests.bench.command import main, parser
+from tests.bench.comparison import OURS
+from tests.bench.figures import Measure
 from tests.bench.generator import LoadGenerator
-from tests.bench.goals import Load
+from tests.bench.goals import FANOUT_ROWS, Load
 from tests.bench.load import Generator
 from tests.bench.nodes import Nodes
 
@@ -49,6 +53,27 @@ def test_services_take_turns_among_idle_sessions_too() -> None:
 
 def test_a_thousand_locks_at_once_are_measured_longer_for_everybody() -> None:
     assert steps_of(Load("lock", 1000, 1000)) == [{"a 5 s", "b 5 s"}] * 2
+
+
+def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(machine, "bare_fanout", lambda _seconds: Measure(1, 7, 7))
+    services = [
+        SimpleNamespace(name=OURS, drive=lambda *_: Measure(1, 10, 10)),
+        SimpleNamespace(name="peer", drive=lambda *_: Measure(1, 40, 40)),
+    ]
+    row, options = FANOUT_ROWS[0], parser().parse_args(["--rounds", "2"])
+    measures = against.in_turns(services, [row.load], options, against.Progress())
+    found = against._comparison(row, measures)
+    assert (found.bare, found.ratio) == ([7, 7], 0.25)
+
+
+def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:
+    both = Mock(**{"small.cost.return_value": 10, "large.cost.return_value": 15})
+    grown = growth.Growth("nodes", growth.WRITE, [1], Mock())
+    (step,) = growth.measure(grown, both.small, both.large, parser().parse_args(["--rounds", "2"]))
+    assert step.ratios == [1.5, 1.5]
+    probes = [name for name, *_ in both.mock_calls if name.endswith("cost")]
+    assert probes == ["small.cost", "large.cost", "large.cost", "small.cost"]
 
 
 def test_a_peer_is_not_measured_before_its_sessions_are_open(

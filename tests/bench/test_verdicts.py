@@ -174,13 +174,11 @@ def test_the_load_generators_share_of_the_cost_is_told() -> None:
 
 
 @pytest.mark.parametrize(
-    ("large_us", "spread", "verdict"),
-    [(11.9, 0.1, "flat"), (12.1, 0.1, "not flat"), (12.1, 0.5, "noisy")],
+    ("dear", "verdict"), [(0, "flat"), (13, "flat"), (14, "noisy"), (26, "noisy"), (27, "not flat")]
 )
-def test_growth_is_judged_by_the_ratio_unless_its_rounds_scatter(
-    large_us: float, spread: float, verdict: str
-) -> None:
-    assert Step("nodes", 10, 10.0, large_us, spread).verdict == verdict
+def test_growth_is_judged_only_if_most_of_its_rounds_agree(dear: int, verdict: str) -> None:
+    pairs = [(10.0, 13.0)] * dear + [(20.0, 22.0)] * (40 - dear)
+    assert Step("nodes", 10, pairs).verdict == verdict
 
 
 def test_a_peer_is_reached_at_its_leader_or_at_a_follower(
