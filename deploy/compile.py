@@ -52,6 +52,7 @@ ROOMS: Final = (
     "coordsvc/server/together.py",
     "client/coordsvc_client/wire/**/*.py",
     "client/coordsvc_client/claims.py",
+    "client/coordsvc_client/clock.py",
     "client/coordsvc_client/conversation.py",
     "client/coordsvc_client/greeting.py",
     "client/coordsvc_client/lease.py",

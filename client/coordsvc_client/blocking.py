@@ -11,13 +11,13 @@ import functools
 import os
 import select
 import socket
-import time
 from collections import deque
 from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
 from coordsvc_client.claims import TRY_AGAIN, Claim, ClaimState
+from coordsvc_client.clock import clock_ms
 from coordsvc_client.conversation import Conversation, State
 from coordsvc_client.detour import Detour
 from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure
@@ -34,12 +34,6 @@ FAREWELL_MS: Final = 250
 """How long a session's end may take; if it takes longer, the session times out by itself."""
 ANSWER_MS: Final = 5_000
 """How long a claim may take to be answered at all: granted, queued or refused."""
-_CLOCK: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-
-
-def clock_ms() -> int:
-    """Return milliseconds of a clock that also runs while the machine sleeps, if it has one."""
-    return time.clock_gettime_ns(_CLOCK) // 1_000_000
 
 
 class BlockingError(Exception):

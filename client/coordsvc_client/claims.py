@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 from coordsvc_client.lease import Lease
 from coordsvc_client.requests import Done, Request, RequestQueue, ignore
+from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 
 TRY_AGAIN: Final = frozenset(
@@ -154,14 +155,18 @@ class ClaimTable:
         if not self._asking:
             self._early.clear()
 
-    def release(self, claim: Claim, done: Done) -> None:
-        """Give up a claim that the server knows; `done` hears when it has forgotten it."""
+    def release(self, claim: Claim, done: Done, deadline: int = NEVER) -> None:
+        """Give up a claim that the server knows; `done` hears when it has forgotten it.
+
+        Or OUTCOME_UNKNOWN at the `deadline`; the server is told all the same, as soon as it can be.
+        """
         assert claim.request > 0, "a claim without an answer can only be abandoned"
         claim.abandoned = True
         claim.changed = _tell_nobody  # or claim and listener keep each other until a collection
         claim.end(codes.OK)
-        self._claims.pop((claim.path, claim.request), None)
-        self._requests.mutate(ops.RELEASE, (claim.path, claim.request), done)
+        key = (claim.path, claim.request)
+        self._claims.pop(key, None)
+        self._requests.mutate(ops.RELEASE, key, done, deadline=deadline).insistent = True
 
     def abandon(self, claim: Claim) -> None:
         """Give up a claim in any state, now or as soon as its answer is there."""

@@ -8,18 +8,18 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import time
 from collections.abc import Callable
-from typing import Final, cast
+from typing import Final, TypeAlias, cast
 
+from coordsvc_client.clock import clock_ms
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call
-from coordsvc_client.requests import MUTATION, Done
+from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
 from coordsvc_client.tcp import Dial, dial_tcp
-from coordsvc_client.upload import Upload
+from coordsvc_client.upload import FEW, Upload
 from coordsvc_client.wire import ops
 
 CONNECT_S: Final = 1.5
@@ -37,19 +37,14 @@ SHUN_MS: Final = 5_000
 """How long a server that was silent is not followed as the leader."""
 DRAIN_S: Final = 1.0
 """How long answers are awaited before a move; what is still open then is sent again."""
+READS_AHEAD: Final = 32
+"""When answers wake more tasks, the next reads of so many leave before the others run: else server
+and client take turns at being idle. Mutations gain more by sharing a sync."""
 
-# On macOS, CLOCK_MONOTONIC runs on in sleep; `time.monotonic` is another clock and stands still.
-_BOOT_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", -1))
-_clock_ns: Final[Callable[[int], int]] = getattr(
-    time, "clock_gettime_ns", lambda _clock: time.monotonic_ns()
-)
+Answer: TypeAlias = "asyncio.Future[tuple[int, int, object]]"
+"""Code, revision and value, to be awaited."""
 
 log: logging.Logger = logging.getLogger("coordsvc_client")
-
-
-def suspend_aware_ms() -> int:
-    """Return milliseconds of a clock that runs on while the machine sleeps, where there is one."""
-    return _clock_ns(_BOOT_CLOCK) // 1_000_000
 
 
 class Wire(asyncio.Protocol):
@@ -63,6 +58,7 @@ class Wire(asyncio.Protocol):
         "paused",
         "transport",
         "upload",
+        "written",
     )
 
     def __init__(self, link: Link) -> None:
@@ -75,6 +71,8 @@ class Wire(asyncio.Protocol):
         self.judged: asyncio.Event = asyncio.Event()
         """Set once the greeting has a verdict, or the connection is gone."""
         self.upload: Upload = Upload()
+        self.written: int = 0
+        """Bytes since the last look at the upload, which costs a system call."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Keep the transport. The link greets when it takes this connection into use."""
@@ -112,8 +110,9 @@ class Wire(asyncio.Protocol):
     @property
     def moves(self) -> bool:
         """Whether the server has taken some of what is on its way since this was last asked."""
-        if self.transport is None or self.gone:
+        if self.transport is None or self.gone or self.upload.left + self.written <= FEW:
             return False
+        self.written = 0
         endpoint = self.transport.get_extra_info("socket")
         descriptor = -1 if endpoint is None else endpoint.fileno()
         return self.upload.moves(self.transport.get_write_buffer_size(), descriptor)
@@ -147,6 +146,7 @@ class Link:
         "_timer",
         "_timer_at",
         "_wire",
+        "_woken",
         "address",
         "clock",
         "conversation",
@@ -158,7 +158,7 @@ class Link:
         conversation: Conversation,
         endpoints: Endpoints,
         *,
-        clock: Callable[[], int] = suspend_aware_ms,
+        clock: Callable[[], int] = clock_ms,
         dial: Dial = dial_tcp,
         prefer_leader: bool = True,
         connect_s_max: float = CONNECT_S,
@@ -179,6 +179,7 @@ class Link:
         self._down = asyncio.Event()
         self._quiet = asyncio.Event()
         self._flush_due = False
+        self._woken = 0  # tasks, since bytes came last
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0
         self._move_at = 0
@@ -205,14 +206,24 @@ class Link:
         done: Done,
         consistency: int | None,
         timeout_ms: int,
-    ) -> None:
+    ) -> Request:
         """Ask, and have it sent; a read without a `consistency` is linearizable."""
         level = ops.LINEARIZABLE if consistency is None else consistency
         if op in ops.WRITES:
             level = MUTATION
-        self.conversation.requests.ask(op, args, done, level, self.clock() + timeout_ms)
+        request = self.conversation.requests.ask(op, args, done, level, self.clock() + timeout_ms)
         if not self._flush_due:  # spares a call for each request that is asked in a callback
             self.poke()
+        return request
+
+    def settle(self, answer: Answer, code: int, revision: int, value: object) -> None:
+        """Wake the task that awaits `answer`, unless it has given up."""
+        if answer.done():
+            return
+        if self._woken == READS_AHEAD:
+            self._loop.call_soon(self._send_reads)
+        self._woken += 1
+        answer.set_result((code, revision, value))
 
     def poke(self) -> None:
         """Send what has been asked, at the end of this turn of the loop."""
@@ -227,6 +238,7 @@ class Link:
         if wire is not self._wire:
             return
         now, conversation = self.clock(), self.conversation
+        self._woken = 0
         if self._flush_due:
             conversation.receive_data(data, now)
             return
@@ -249,6 +261,11 @@ class Link:
         self._flush_due = False
         self._send(self.clock())
 
+    def _send_reads(self) -> None:
+        unsent = self.conversation.requests.unsent  # more than a window keeps the server busy
+        if len(unsent) <= WINDOW and all(each.consistency != MUTATION for each in unsent):
+            self._send(self.clock())
+
     def _send(self, now: int) -> None:
         """Send what there is, and see to everything else that may have become due."""
         conversation = self.conversation
@@ -267,6 +284,7 @@ class Link:
         elif not wire.paused and wire.transport is not None:
             data = conversation.data_to_send(now)
             if data:
+                wire.written += len(data)
                 wire.transport.write(data)
         if conversation.draining and conversation.is_idle:
             self._quiet.set()

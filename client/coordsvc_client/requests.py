@@ -44,6 +44,7 @@ class Request:
         "deadline",
         "done",
         "in_flight",
+        "insistent",
         "maybe",
         "op",
         "open",
@@ -64,6 +65,8 @@ class Request:
         self.deadline: int = NEVER
         self.bound: bool = False
         """It is about this connection and is not carried over to the next."""
+        self.insistent: bool = False
+        """Its deadline ends only the waiting: it is sent until it is answered."""
         self.open: bool = True
         """Neither answered nor given up."""
         self.in_flight: bool = False
@@ -270,9 +273,13 @@ class RequestQueue:
             if not request.open:
                 continue  # withdrawn by one who was called back
             unknown = request.consistency == MUTATION and (request.maybe or request.in_flight)
-            self.close(request)
+            done = request.done
+            if request.insistent and code == codes.TIMED_OUT:
+                unknown, request.done, request.deadline = True, ignore, NEVER
+            else:
+                self.close(request)
             try:
-                request.done(codes.OUTCOME_UNKNOWN if unknown else code, 0, text)
+                done(codes.OUTCOME_UNKNOWN if unknown else code, 0, text)
             except Exception as error:  # noqa: BLE001 - the user's own; all others must hear too
                 failed = failed or error
         if failed is not None:

@@ -6,16 +6,17 @@ import asyncio
 import contextlib
 import weakref
 from collections.abc import AsyncIterator, Callable, Sequence
+from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc_client.chroot import Chroot
 from coordsvc_client.conversation import State
 from coordsvc_client.endpoints import Address
 from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, error_for
-from coordsvc_client.link import Link
+from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
-from coordsvc_client.requests import MUTATION, Done
+from coordsvc_client.requests import Done
 from coordsvc_client.stream import WatchStream
 from coordsvc_client.wire import codes, ops
 
@@ -39,7 +40,8 @@ class SessionClient:
         self.chroot: Chroot = Chroot(chroot)
         self.timeout_ms: int = ms_of(timeout)
         self._conversation = link.conversation
-        self._loop = asyncio.get_running_loop()
+        self.loop: asyncio.AbstractEventLoop = asyncio.get_running_loop()
+        """The event loop that this client belongs to."""
         self._listeners: list[StateListener] = []
         self._streams: weakref.WeakSet[WatchStream] = weakref.WeakSet()
         self._state_queues: set[asyncio.Queue[State | None]] = set()
@@ -83,7 +85,7 @@ class SessionClient:
 
     def check_loop(self) -> None:
         """Raise `RuntimeError` in another event loop: nothing would wake who waits there."""
-        if asyncio.get_running_loop() is not self._loop:
+        if asyncio.get_running_loop() is not self.loop:
             raise RuntimeError("this client belongs to another event loop: connect in this one")
 
     def lease_left(self) -> float:
@@ -242,23 +244,15 @@ class SessionClient:
         requests = self._conversation.requests
         if requests.is_full:
             raise Unavailable("too many requests are waiting", code=codes.OVERLOADED, path=path)
-        answer: asyncio.Future[tuple[int, int, object]] = self._loop.create_future()
-
-        def done(code: int, revision: int, value: object) -> None:
-            if not answer.done():
-                answer.set_result((code, revision, value))
-
-        deadline = self.link.clock() + self._timeout_ms(timeout)
+        level = CONSISTENCIES.get(consistency or "linearizable")
         if op in ops.WRITES:
-            if self.session == ops.NO_SESSION:
+            if self._conversation.session == ops.NO_SESSION:
                 raise BadRequest("a client without a session only reads", path=path)
-            level = MUTATION
-        else:
-            level = CONSISTENCIES.get(consistency or "linearizable", -1)
-            if level < 0:
-                raise BadRequest(f"consistency is one of {', '.join(CONSISTENCIES)}", path=path)
-        request = requests.ask(op, args, done, level, deadline)
-        self.link.poke()
+        elif level is None:
+            raise BadRequest(f"consistency is one of {', '.join(CONSISTENCIES)}", path=path)
+        answer: Answer = self.loop.create_future()
+        done = partial(self.link.settle, answer)
+        request = self.link.submit(op, args, done, level, self._timeout_ms(timeout))
         try:
             code, revision, value = await answer
         except asyncio.CancelledError:

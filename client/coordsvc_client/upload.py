@@ -34,15 +34,16 @@ else:
 class Upload:
     """What one connection has yet to bring to the server."""
 
-    __slots__ = ("_left",)
+    __slots__ = ("left",)
 
     def __init__(self) -> None:
-        self._left = 0
+        self.left: int = 0
+        """Bytes, at the last look."""
 
     def moves(self, unsent: int, descriptor: int) -> bool:
         """Tell whether much was left at the last look, and less of it now.
 
         `unsent` bytes have not even got to the socket, which is `descriptor`.
         """
-        before, self._left = self._left, unsent + unacknowledged(descriptor)
-        return before > FEW and self._left < before
+        before, self.left = self.left, unsent + unacknowledged(descriptor)
+        return before > FEW and self.left < before

@@ -17,8 +17,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Final
 
-from coordsvc_client.blocking import Connection, clock_ms
+from coordsvc_client.blocking import Connection
 from coordsvc_client.claims import Claim, ClaimState
+from coordsvc_client.clock import clock_ms
 from coordsvc_client.silence import NEVER
 
 GRACE_MS: Final = 5_000

@@ -9,7 +9,8 @@ from typing import Final
 
 from coordsvc.cli import localcluster
 from coordsvc.cli.localcluster import DevError, LocalCluster
-from coordsvc_client.blocking import Connection, clock_ms
+from coordsvc_client.blocking import Connection
+from coordsvc_client.clock import clock_ms
 from coordsvc_client.dialing import host_and_port
 
 READY_S: Final = 20.0

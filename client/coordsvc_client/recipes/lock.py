@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable
+from functools import partial
 from types import TracebackType
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -20,6 +21,7 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
+from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
 from coordsvc_client.wire import codes, ops
@@ -87,27 +89,21 @@ class Held:
 
         Also if it was lost: should the session live, others are kept out until then.
         """
-        self._listeners.clear()
+        client, link = self._client, self._client.link
         if self._claim.state is not ClaimState.HELD:
-            self._client.link.conversation.claims.abandon(self._claim)
-            self._client.link.poke()
+            link.conversation.claims.abandon(self._claim)
+            link.poke()
             return
-        self._tell(self._at_end)
+        client.check_loop()  # first: a lock that is not given back must still tell of its loss
+        self._listeners.clear()
+        if self._at_end:
+            self._tell(self._at_end)
         self.released = not self.lost
-        loop = asyncio.get_running_loop()
-        over: asyncio.Future[None] = loop.create_future()
-
-        def done(*_answer: object) -> None:
-            if not over.done():
-                over.set_result(None)
-
-        self._client.link.conversation.claims.release(self._claim, done)
-        self._client.link.poke()
-        patience = loop.call_later(self._client.timeout_ms / 1000, done)
-        try:
-            await over
-        finally:
-            patience.cancel()
+        over: Answer = client.loop.create_future()
+        deadline = link.clock() + client.timeout_ms
+        link.conversation.claims.release(self._claim, partial(link.settle, over), deadline)
+        link.poke()
+        await over
 
     def _changed(self, claim: Claim) -> None:
         assert claim.state is ClaimState.GONE, "a held claim can only end"
@@ -143,96 +139,75 @@ async def acquire(
     client.check_loop()
     if client.session == ops.NO_SESSION:
         raise BadRequest("a client without a session has no locks", path=path)
-    attempt = _Attempt(client, path, shared=shared, wait=wait, note=note, delay=delay)
-    if wait is None:
-        return await attempt.run()
+    wait_ms = None if wait is None else ms_of(wait)
+    queue = wait_ms is None or wait_ms > 0
+    claiming = _claim_until_held(
+        client, path, shared=shared, queue=queue, delay_ms=ms_of(delay), note=note
+    )
+    if wait_ms is None:
+        return await claiming
     # Also whether it is free at once somebody has to say.
-    limit = (ms_of(wait) or client.timeout_ms) / 1000
+    limit = (wait_ms or client.timeout_ms) / 1000
     try:
         async with asyncio.timeout(limit):
-            return await attempt.run()
+            return await claiming
     except TimeoutError as error:
         if isinstance(error, CoordError):
             raise
         raise LockNotAcquired(f"waited {limit} s", path=path, code=codes.TIMED_OUT) from None
 
 
-class _Attempt:
-    """One caller's way to a lock, with as many claims as it takes."""
-
-    def __init__(
-        self,
-        client: TreeClient,
-        path: str,
-        *,
-        shared: bool,
-        wait: Seconds | None,
-        note: str,
-        delay: Seconds,
-    ) -> None:
-        self._client = client
-        self._path = path
-        self._shared = shared
-        self._queue = wait is None or ms_of(wait) > 0
-        self._note = note
-        self._delay_ms = ms_of(delay)
-
-    async def run(self) -> Held:
-        """Return with the lock held, or raise."""
-        while True:
-            self._check_open()
-            claim = await self._claim()
-            self._check_open()
-            link = self._client.link
-            is_held = claim.state is ClaimState.HELD
-            if is_held and link.conversation.lease.holds(link.clock()):
-                return Held(self._client, self._path, claim)
-            link.conversation.claims.abandon(claim)
-            if claim.code == codes.NO_NODE:
-                await self._make_node()
-            elif not (is_held or claim.code in TRY_AGAIN):
-                raise error_for(claim.code, claim.text, path=self._path)
-
-    def _check_open(self) -> None:
-        """Raise `Closed` where there is no session that could have a claim."""
-        if self._client.is_closed:
-            raise Closed("the client has been closed", path=self._path)
-
-    async def _make_node(self) -> None:
-        """Create the node of the lock; if that is in doubt, the next claim will tell."""
-        try:
-            await self._client.create(self._path, parents=True)
-        except NodeExists:
-            pass
-        except CoordError as error:
-            if not (error.retryable or error.code in TRY_AGAIN):
-                raise
-
-    async def _claim(self) -> Claim:
-        """Return a claim that is held or gone. Whatever ends the wait leaves no claim behind."""
-        settled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-
-        def changed(claim: Claim) -> None:
-            if claim.state is not ClaimState.WAITING and not settled.done():
-                settled.set_result(None)
-
-        link = self._client.link
-        claim = link.conversation.claims.acquire(
-            self._client.chroot.inner(self._path),
-            changed,
-            shared=self._shared,
-            wait=self._queue,
-            delay_ms=self._delay_ms,
-            note=self._note,
+async def _claim_until_held(
+    client: TreeClient, path: str, *, shared: bool, queue: bool, delay_ms: int, note: str
+) -> Held:
+    """Make as many claims as it takes. Whatever ends the wait leaves none behind."""
+    link, inner = client.link, client.chroot.inner(path)
+    claims = link.conversation.claims
+    while True:
+        _check_open(client, path)
+        settled: Answer = client.loop.create_future()
+        changed = partial(_settle_unless_waiting, link, settled)
+        claim = claims.acquire(
+            inner, changed, shared=shared, wait=queue, delay_ms=delay_ms, note=note
         )
         link.poke()
         try:
             await settled
         except asyncio.CancelledError:
-            link.conversation.claims.abandon(claim)
+            claims.abandon(claim)
             link.poke()
             raise
-        return claim
+        _check_open(client, path)
+        is_held = claim.state is ClaimState.HELD
+        if is_held and link.conversation.lease.holds(link.clock()):
+            return Held(client, path, claim)
+        claims.abandon(claim)
+        if claim.code == codes.NO_NODE:
+            await _make_node(client, path)
+        elif not (is_held or claim.code in TRY_AGAIN):
+            raise error_for(claim.code, claim.text, path=path)
+
+
+def _settle_unless_waiting(link: Link, settled: Answer, claim: Claim) -> None:
+    if claim.state is not ClaimState.WAITING:
+        link.settle(settled, claim.code, claim.request, None)
+
+
+def _check_open(client: TreeClient, path: str) -> None:
+    """Raise `Closed` where there is no session that could have a claim."""
+    if client.is_closed:
+        raise Closed("the client has been closed", path=path)
+
+
+async def _make_node(client: TreeClient, path: str) -> None:
+    """Create the node of the lock; if that is in doubt, the next claim will tell."""
+    try:
+        await client.create(path, parents=True)
+    except NodeExists:
+        pass
+    except CoordError as error:
+        if not (error.retryable or error.code in TRY_AGAIN):
+            raise
 
 
 class Lock:
@@ -294,10 +269,16 @@ class Lock:
         held, task = self.held, self._task
         assert held is not None
         assert task is not None
-        if not self._interrupted:
-            await self._leave(held, exc)
-            return
-        await held.release()
+        await held.release()  # after which nothing interrupts any more
+        if self._interrupted:
+            await self._end_interruption(held, task, exc)
+        elif exc is None and not held.released:
+            raise LockLost("it was lost at the end of the body", path=self.path, token=held.token)
+
+    async def _end_interruption(
+        self, held: Held, task: asyncio.Task[object], exc: BaseException | None
+    ) -> None:
+        """Make `LockLost` of the cancellation that was ours."""
         self._client.stopped(task)
         _LOST[task] -= 1
         pending = await self._pending_cancellation()
@@ -314,12 +295,6 @@ class Lock:
         if exc is None or isinstance(exc, asyncio.CancelledError):
             raise lost from exc
         exc.add_note(str(lost))
-
-    async def _leave(self, held: Held, exc: BaseException | None) -> None:
-        lost = held.lost and not held.released
-        await held.release()
-        if lost and exc is None:
-            raise LockLost("it was lost at the end of the body", path=self.path, token=held.token)
 
     def _interrupt(self) -> None:
         assert self._task is not None

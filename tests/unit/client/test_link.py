@@ -1,8 +1,5 @@
 import asyncio
 import contextlib
-import runpy
-import time
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -11,7 +8,6 @@ from coordsvc_client import (
     Closed,
     State,
     Timeout,
-    link,
 )
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.wire import codes, ops
@@ -397,10 +393,35 @@ async def test_the_error_of_a_callback_at_a_new_connection_does_not_end_the_clie
         assert [error["exception"].args for error in errors] == [("the user's own",)]
 
 
-def test_where_no_clock_is_named_for_it_the_kernel_s_monotonic_one_tells_of_sleep(monkeypatch):
-    """On macOS `time.monotonic` stands still while the machine sleeps; that clock does not."""
-    monkeypatch.delattr(time, "CLOCK_BOOTTIME", raising=False)
-    monkeypatch.setattr(time, "monotonic_ns", lambda: 7)
-    monkeypatch.setattr(time, "clock_gettime_ns", {time.CLOCK_MONOTONIC: 3_600_000_000_000}.get)
-    source = Path(link.__file__).with_name("link.py")  # also where the module itself is compiled
-    assert runpy.run_path(str(source))["suspend_aware_ms"]() == 3_600_000
+@pytest.mark.parametrize(
+    ("tasks", "writer", "sends"),
+    [(32, None, [32]), (100, None, [32, 68]), (100, 7, [100])],
+)
+@virtual
+async def test_reads_of_many_woken_tasks_leave_early_and_mutations_together(tasks, writer, sends):
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        (pipe,) = cluster.pipes
+
+        async def ask_twice(number):
+            await c.request(ops.PING, ())
+            await (c.put("/a", b"") if number == writer else c.get("/"))
+
+        await c.get("/")  # earlier answers do not count
+        cluster.intercept = lambda _pipe, request: request[0] == ops.PING
+        asking = asyncio.gather(*map(ask_twice, range(tasks)))
+        await asyncio.sleep(0.01)
+        with patch.object(pipe, "write", wraps=pipe.write) as write:
+            pipe.send(*([ping[1], codes.OK, 100, None] for ping in cluster.requests[-tasks:]))
+            await asking
+        assert [len(FrameSplitter().split(*each.args)) for each in write.mock_calls] == sends
+
+
+@virtual
+async def test_the_socket_is_not_asked_what_is_left_while_that_cannot_be_much():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        with patch.object(cluster.pipes[0], "get_write_buffer_size", return_value=0) as look:
+            await c.put("/a", bytes(100_000))
+            await asyncio.sleep(60)
+        assert look.call_count == 1

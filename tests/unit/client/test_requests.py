@@ -262,3 +262,13 @@ def test_what_no_server_would_take_is_not_sent_again_and_again():
     queue.requeue()
     sent(queue)
     assert answers == [codes.TOO_LARGE]
+
+
+def test_an_insistent_request_outlives_its_deadline_and_calls_back_once():
+    requests, answers = RequestQueue(), []
+    requests.mutate(ops.RELEASE, ("/l", 5), record(answers), deadline=100).insistent = True
+    requests.wake(100)
+    assert (answers, requests.due) == ([codes.OUTCOME_UNKNOWN], NEVER)
+    assert sent(requests) == [[ops.RELEASE, 1, 1, "/l", 5]]
+    requests.fail_mutations("the session has ended")
+    assert (answers, requests.open) == ([codes.OUTCOME_UNKNOWN], {})

@@ -2,9 +2,11 @@
 
 import asyncio
 import gc
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from coordsvc_client import LockLost
 from coordsvc_client.claims import Claim
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -45,3 +47,17 @@ async def test_locks_that_were_given_back_leave_no_timer_and_nothing_for_the_col
             assert claims_and_timers() - before < 5
         finally:
             gc.enable()
+
+
+@virtual
+async def test_a_release_from_another_event_loop_leaves_the_lock_guarded():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost, match="cancelled"):
+            async with asyncio.timeout(500), c.lock("/l") as held:
+                with ThreadPoolExecutor() as other, pytest.raises(RuntimeError, match="another"):
+                    other.submit(asyncio.run, held.release()).result()
+                assert not held.released
+                cluster.expire(c.session)
+                cluster.drop()
+                await asyncio.sleep(1_000)
