@@ -359,7 +359,7 @@ def make_copy(root: Path) -> Path:
     if stamp.exists() and stamp.read_text() == wanted:
         return copied
     stamp.unlink(missing_ok=True)
-    print("compiling: this takes two or three minutes", file=sys.stderr, flush=True)
+    print("compiling: this takes two to eight minutes on two cores", file=sys.stderr, flush=True)
     for old in (*copied.rglob("*" + SUFFIX), *work.glob("lib/**/*" + SUFFIX)):
         old.unlink()
     put_beside_sources(compile_rooms(copied, work, GENERATOR), copied)
