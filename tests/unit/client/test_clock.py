@@ -2,7 +2,7 @@ import runpy
 import time
 from pathlib import Path
 
-from coordsvc_client import clock
+import coordsvc_client
 
 
 def test_where_no_clock_is_named_for_it_the_kernel_s_monotonic_one_tells_of_sleep(monkeypatch):
@@ -10,5 +10,5 @@ def test_where_no_clock_is_named_for_it_the_kernel_s_monotonic_one_tells_of_slee
     monkeypatch.delattr(time, "CLOCK_BOOTTIME", raising=False)
     monkeypatch.setattr(time, "monotonic_ns", lambda: 7)
     monkeypatch.setattr(time, "clock_gettime_ns", {time.CLOCK_MONOTONIC: 3_600_000_000_000}.get)
-    source = Path(clock.__file__).with_name("clock.py")  # also where the module itself is compiled
+    source = Path(coordsvc_client.__file__).with_name("clock.py")  # a compiled one is elsewhere
     assert runpy.run_path(str(source))["clock_ms"]() == 3_600_000
