@@ -10,6 +10,7 @@ from coordsvc_client import (
     Timeout,
 )
 from coordsvc_client.conversation import Conversation
+from coordsvc_client.requests import WINDOW, ignore
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
 from tests.unit.client.fakecluster import FakeCluster
@@ -425,3 +426,13 @@ async def test_the_socket_is_not_asked_what_is_left_while_that_cannot_be_much():
             await c.put("/a", bytes(100_000))
             await asyncio.sleep(60)
         assert look.call_count == 1
+
+
+@pytest.mark.parametrize(("backlog", "sent_early"), [(WINDOW, WINDOW), (WINDOW + 1, 0)])
+@virtual
+async def test_more_than_a_window_is_not_looked_through_to_send_reads_early(backlog, sent_early):
+    async with await FakeCluster().connect() as c:
+        for _ in range(backlog):
+            c.submit(ops.GET, ("/",), ignore)
+        c.link._send_reads()
+        assert c.link.conversation.requests.in_flight == sent_early
