@@ -1,8 +1,9 @@
 """The same workloads on other services and on ours, side by side in one run.
 
 All clusters stand at the same time, and each row of each round drives one after another, so
-that whatever else this machine does falls on all of them alike. So idle sessions are held on all
-of them at once. What ends or fills a cluster has a cluster to itself.
+that whatever else this machine does falls on all of them alike. None pays for what another does
+meanwhile (calm.py), so idle sessions are held on one at a time. What ends or fills a cluster has a
+cluster to itself.
 """
 
 from __future__ import annotations
@@ -12,9 +13,10 @@ import contextlib
 import random
 import time
 from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
 
-from tests.bench import alone, fanout, machine, proc, report, workloads
+from tests.bench import alone, calm, fanout, machine, proc, report, workloads
 from tests.bench.comparison import OURS, Comparison, figure_of
 from tests.bench.driven import PeersError, unless_it_stands_still
 from tests.bench.figures import Measure, Summary
@@ -30,7 +32,7 @@ from tests.bench.goals import (
     Row,
 )
 from tests.bench.nodes import Nodes
-from tests.bench.peers import Peer, find_folder
+from tests.bench.peers import IDLE_TTL_S, Peer, find_folder
 
 ROUNDS = 3
 SECONDS = 1.0
@@ -39,6 +41,10 @@ CLIENTS_OPEN_MAX = 256
 """Our load generator keeps connections for the next round of a row; more are dropped."""
 BRISK_LOCKS_MAX, LONGER = 256, 5
 """With more at once a peer's cycle takes up to a second: all are measured so many times as long."""
+SESSIONS_SETTLED_S = 10
+"""After so long a service is over the opening of its idle sessions."""
+SESSIONS_GONE_S = IDLE_TTL_S + 5
+"""After so long a service has ended the sessions that were let go: that keeps it busy too."""
 BARE = "bare"
 """Stands for a service where the machine's own limit is measured."""
 
@@ -107,38 +113,66 @@ def compare_loops(
             Ours(nodes, generator, holder, awaited=options.awaited),
             *(Theirs(peer, progress) for peer in peers),
         ]
-        measures = in_turns(drivers, plain, options, progress)
-        measures |= in_turns(drivers, among, options, progress)
-    return [_comparison(row, measures) for row in rows]
+        turns = Turns(drivers, options, progress)
+        turns.take(plain)
+        turns.take_among_sessions(among)
+    return [_comparison(row, turns.measures) for row in rows]
 
 
-def in_turns(
-    drivers: Sequence[Driver],
-    loads: Sequence[Load],
-    options: argparse.Namespace,
-    progress: Progress,
-) -> Measures:
-    """Return all rounds of loads that want the same number of idle sessions."""
-    measures: Measures = {}
-    if not loads:
-        return measures
-    (sessions,) = {load.idle_sessions for load in loads}
-    rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
-    with contextlib.ExitStack() as held:
-        for driver in drivers if sessions else ():
-            held.enter_context(driver.idle_sessions(sessions))
-            progress.say(f"{driver.name} holds {sessions:,} idle sessions")
-        for number in range(rounds):
+class Turns:
+    """Has services take turns, in changing order, and keeps what is measured."""
+
+    def __init__(
+        self, drivers: Sequence[Driver], options: argparse.Namespace, progress: Progress
+    ) -> None:
+        self.measures: Measures = {}
+        self._drivers = drivers
+        self._rounds: int = options.rounds or ROUNDS
+        self._seconds: float = options.seconds or SECONDS
+        self._say = progress.say
+
+    def take(self, loads: Sequence[Load]) -> None:
+        """Measure all rounds of loads without idle sessions: one load on all, then the next."""
+        for number in range(self._rounds if loads else 0):
             for load in loads:
-                is_slow = load.subject == "lock" and load.outstanding > BRISK_LOCKS_MAX
-                for driver in random.sample(drivers, len(drivers)):
-                    found = driver.drive(load, seconds * LONGER if is_slow else seconds)
-                    measures.setdefault((load, driver.name), []).append(found)
-                if (load.subject, load.outstanding) == ("watch", machine.RECEIVERS):
-                    limit = machine.bare_fanout(max(seconds, fanout.SECONDS_MIN))
-                    measures.setdefault((load, BARE), []).append(limit)
-            progress.say(f"round {number + 1} of {rounds} done")
-    return measures
+                for driver in self._shuffled():
+                    self._measure(driver, load)
+                self._measure_bare(load)
+            self._say(f"round {number + 1} of {self._rounds} done")
+
+    def take_among_sessions(self, loads: Sequence[Load]) -> None:
+        """Measure all rounds of loads among as many idle sessions: all on one, then on the next."""
+        gone_at, last = 0.0, None
+        for number in range(self._rounds if loads else 0):
+            (sessions,) = {load.idle_sessions for load in loads}
+            for driver in self._shuffled():
+                if driver is last:  # or its old sessions would be taken for the new ones
+                    _sleep_until(gone_at)
+                with driver.idle_sessions(sessions):
+                    _sleep_until(max(gone_at, time.monotonic() + SESSIONS_SETTLED_S))
+                    for load in loads:
+                        self._measure(driver, load)
+                gone_at, last = time.monotonic() + SESSIONS_GONE_S, driver
+            self._say(f"round {number + 1} of {self._rounds} among {sessions:,} idle sessions done")
+
+    def _shuffled(self) -> list[Driver]:
+        return random.sample(self._drivers, len(self._drivers))
+
+    def _measure(self, driver: Driver, load: Load) -> None:
+        is_slow = load.subject == "lock" and load.outstanding > BRISK_LOCKS_MAX
+        turn = partial(driver.drive, load, self._seconds * (LONGER if is_slow else 1))
+        others = [pid for other in self._drivers if other is not driver for pid in other.pids]
+        found = calm.undisturbed(turn, others, self._say)
+        self.measures.setdefault((load, driver.name), []).append(found)
+
+    def _measure_bare(self, load: Load) -> None:
+        if (load.subject, load.outstanding) == ("watch", machine.RECEIVERS):
+            limit = machine.bare_fanout(max(self._seconds, fanout.SECONDS_MIN))
+            self.measures.setdefault((load, BARE), []).append(limit)
+
+
+def _sleep_until(moment: float) -> None:
+    time.sleep(max(0.0, moment - time.monotonic()))
 
 
 def _comparison(row: Row, measures: Measures) -> Comparison:
@@ -164,6 +198,7 @@ class Ours:
         self._nodes = nodes
         self._generator = generator
         self._holder = holder
+        self.pids = list(nodes.roles().values())
 
     def drive(self, load: Load, seconds: float) -> Measure:
         """Return one round of one load."""
@@ -196,6 +231,7 @@ class Theirs:
 
     def __init__(self, peer: Peer, progress: Progress) -> None:
         self.name = peer.name
+        self.pids = peer.pids
         self._peer = peer
         self._progress = progress
 

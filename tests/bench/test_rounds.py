@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from typing import cast
 from unittest.mock import Mock
 
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, growth, load, machine, peers, workloads
+from tests.bench import against, calm, growth, load, machine, peers, workloads
 from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
 from tests.bench.figures import Measure
@@ -22,48 +22,115 @@ from tests.bench.load import Generator
 from tests.bench.nodes import Nodes
 
 
+class Clock:
+    """Stands for `time`, and for the CPU of processes that are busy until a given moment."""
+
+    def __init__(self) -> None:
+        self.now = 0.0
+        self.busy: list[tuple[int, float, float]] = []
+        """Which process keeps a core busy, from when, until when."""
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, seconds: float) -> None:
+        self.now += seconds
+
+    def cpu_s(self, pid: int) -> float:
+        spans = [(begin, end) for whose, begin, end in self.busy if whose == pid]
+        return sum(max(0, min(self.now, end) - begin) for begin, end in spans)
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
+    clock = Clock()
+    for module, name in ((against, "time"), (calm, "time"), (calm, "proc")):
+        monkeypatch.setattr(module, name, clock)
+    return clock
+
+
 class Noting:
-    """A service that only notes what is done with it."""
+    """A service of one process that only notes what is done with it, and when."""
 
-    def __init__(self, name: str, notes: list[str]) -> None:
-        self.name, self._notes = name, notes
+    def __init__(self, name: str, pid: int, clock: Clock, *, p50_us: float = 1) -> None:
+        self.name, self.pids = name, [pid]
+        self.turns: list[tuple[float, float]] = []
+        self.held: list[tuple[float, float]] = []
+        self._clock, self._p50_us = clock, p50_us
 
-    def drive(self, _load: Load, seconds: float) -> None:
-        self._notes.append(f"{self.name} {seconds:g} s")
+    def drive(self, _load: Load, seconds: float) -> Measure:
+        began = self._clock.now
+        self._clock.busy.append((self.pids[0], began, began + seconds + 0.5))  # it clears up
+        self._clock.sleep(seconds)
+        self.turns.append((began, self._clock.now))
+        return Measure(1, self._p50_us, self._p50_us)
 
     @contextlib.contextmanager
-    def idle_sessions(self, count: int) -> Iterator[None]:
-        self._notes.append(f"{count} held")
+    def idle_sessions(self, _count: int) -> Iterator[None]:
+        began = self._clock.now
         yield
-        self._notes.append("let go")
+        self.held.append((began, self._clock.now))
 
 
-def steps_of(wanted: Load) -> list[set[str]]:
-    """Return what two services are made to do in two rounds, two notes at a time."""
-    notes: list[str] = []
-    drivers = cast("list[against.Driver]", [Noting(name, notes) for name in "ab"])
-    against.in_turns(drivers, [wanted], parser().parse_args(["--rounds", "2"]), against.Progress())
-    return [set(notes[at : at + 2]) for at in range(0, len(notes), 2)]
+def turns_of(services: list[Noting], rounds: int) -> against.Turns:
+    options = parser().parse_args(["--rounds", str(rounds)])
+    return against.Turns(cast("list[against.Driver]", services), options, against.Progress())
 
 
-def test_services_take_turns_among_idle_sessions_too() -> None:
-    both = {"a 1 s", "b 1 s"}
-    assert steps_of(Load("write", 64, idle_sessions=9)) == [{"9 held"}, both, both, {"let go"}]
+def test_no_turn_begins_while_another_service_clears_up(clock: Clock) -> None:
+    one, other = services = [Noting("a", 1, clock), Noting("b", 2, clock)]
+    turns_of(services, 5).take([Load("write", 64)])
+    assert len(one.turns) == len(other.turns) == 5
+    for (begin, end), (other_begin, other_end) in itertools.product(one.turns, other.turns):
+        assert other_begin >= end + 0.5 or begin >= other_end + 0.5
 
 
-def test_a_thousand_locks_at_once_are_measured_longer_for_everybody() -> None:
-    assert steps_of(Load("lock", 1000, 1000)) == [{"a 5 s", "b 5 s"}] * 2
+@pytest.mark.parametrize(
+    ("busy_until", "taken", "complaints"), [(0.6, 1, 0), (1, 2, 0), (99, 3, 1)]
+)
+def test_a_turn_that_another_service_disturbs_is_taken_again_but_not_for_ever(
+    clock: Clock, busy_until: float, taken: int, complaints: int
+) -> None:
+    clock.busy.append((2, 0.5, busy_until))
+    service, said = Noting("a", 1, clock), list[str]()
+
+    def turn() -> int:
+        service.drive(Load("write", 64), 1)
+        return len(service.turns)
+
+    assert calm.undisturbed(turn, [2], said.append) == taken
+    assert len(said) == complaints
 
 
-def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_service_is_measured_among_its_own_idle_sessions_and_no_others(clock: Clock) -> None:
+    services = [Noting("a", 1, clock), Noting("b", 2, clock)]
+    loads = [Load("write", 64, idle_sessions=9), Load("read", 64, idle_sessions=9)]
+    turns_of(services, 20).take_among_sessions(loads)
+    all_held = [held for service in services for held in service.held]
+    for service in services:
+        assert len(service.turns) == 40
+        for number, (begin, end) in enumerate(service.turns):
+            own = service.held[number // 2]
+            assert own[0] + against.SESSIONS_SETTLED_S <= begin < end <= own[1]
+            for held in set(all_held) - {own}:
+                assert held[0] >= end or held[1] + peers.IDLE_TTL_S < begin
+        for (_, let_go), (opened, _) in itertools.pairwise(service.held):
+            assert let_go + peers.IDLE_TTL_S < opened, "the old ones would be counted"
+
+
+def test_a_thousand_locks_at_once_are_measured_longer_for_everybody(clock: Clock) -> None:
+    services = [Noting("a", 1, clock), Noting("b", 2, clock)]
+    turns_of(services, 2).take([Load("lock", 1000, 1000)])
+    assert [round(end - begin) for each in services for begin, end in each.turns] == [5] * 4
+
+
+def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
+    monkeypatch: pytest.MonkeyPatch, clock: Clock
+) -> None:
     monkeypatch.setattr(machine, "bare_fanout", lambda _seconds: Measure(1, 7, 7))
-    services = [
-        SimpleNamespace(name=OURS, drive=lambda *_: Measure(1, 10, 10)),
-        SimpleNamespace(name="peer", drive=lambda *_: Measure(1, 40, 40)),
-    ]
-    row, options = FANOUT_ROWS[0], parser().parse_args(["--rounds", "2"])
-    measures = against.in_turns(services, [row.load], options, against.Progress())
-    found = against._comparison(row, measures)
+    turns = turns_of([Noting(OURS, 1, clock, p50_us=10), Noting("peer", 2, clock, p50_us=40)], 2)
+    turns.take([FANOUT_ROWS[0].load])
+    found = against._comparison(FANOUT_ROWS[0], turns.measures)
     assert (found.bare, found.ratio) == ([7, 7], 0.25)
 
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import argparse
 import random
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-from tests.bench import failover
+from tests.bench import calm, failover
 from tests.bench.against import require_alike
 from tests.bench.comparison import OURS, Comparison, figure_of
 from tests.bench.driven import Driven, unless_it_stands_still
@@ -89,7 +90,9 @@ def compare_loops(
             for subject, outstanding in subjects:
                 random.shuffle(sides)
                 for service, side in sides:
-                    measure = _measured(side, LOADS[subject], outstanding, seconds)
+                    turn = partial(_measured, side, LOADS[subject], outstanding, seconds)
+                    other = theirs if side is ours else ours
+                    measure = calm.undisturbed(turn, other.pids, print)
                     measures.setdefault((subject, outstanding, service), []).append(measure)
             print(f"  round {number + 1} done", flush=True)
     return [_comparison(row, measures) for row in rows]
