@@ -36,7 +36,7 @@ LISTEN_S: Final = 0.001
 """After this the loop has looked at its sockets."""
 BACKUP_POLL_S = 0.02  # how often to look whether the snapshot for a backup is there
 
-_clock_ns: Final = time.clock_gettime_ns  # to look them up takes longer than to ask them
+_clock_s: Final = time.clock_gettime  # to look them up takes longer than to ask them
 _wall_ns: Final = time.time_ns
 _CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
@@ -46,7 +46,7 @@ def monotonic_ms() -> Millis:
 
     It runs on while the machine sleeps: another may lead by then, and sessions have ended.
     """
-    return _clock_ns(_CLOCK) // 1_000_000
+    return int(_clock_s(_CLOCK) * 1000)  # nanoseconds would take twice as long
 
 
 def wall_ms() -> Millis:

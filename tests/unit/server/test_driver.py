@@ -342,6 +342,6 @@ def test_a_node_counts_the_time_in_which_its_machine_slept(monkeypatch, clock):
     monkeypatch.delattr(time, "CLOCK_BOOTTIME", raising=False)
     monkeypatch.setattr(time, clock, 77, raising=False)
     monkeypatch.setattr(time, "monotonic_ns", lambda: 7)
-    monkeypatch.setattr(time, "clock_gettime_ns", {77: 3_600_000_000_000}.get)
+    monkeypatch.setattr(time, "clock_gettime", {77: 3_600.0}.get)
     source = Path(driver.__file__).with_name("driver.py")  # also where the module is compiled
     assert runpy.run_path(str(source))["monotonic_ms"]() == 3_600_000
