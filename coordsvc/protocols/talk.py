@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
 from typing import Protocol
 
 
-class Talk(Hashable, Protocol):
+class Talk(Protocol):
     """A conversation that has something to send."""
+
+    __slots__ = ()
 
     told: bool
     """Whether it stands among those that are only told of events."""

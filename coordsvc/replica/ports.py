@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
 from typing import Protocol
 
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
@@ -10,12 +9,16 @@ from coordsvc.state.events import Event, LockChange
 from coordsvc.state.results import Applied
 
 
-class Client(Hashable, Protocol):
+class Client(Protocol):
     """One client's standing with this replica: an open conversation, attached to a session.
 
     The replica calls these in the order in which things become visible: what a client watches
     about a revision comes before any answer that shows that revision.
+
+    Who names this as a base is called directly when compiled; others by the names of the methods.
     """
+
+    __slots__ = ()
 
     session: SessionId
     pending: dict[Serial, bytes]

@@ -55,12 +55,10 @@ class Telling:
             else:
                 for client, watch_id, event in self._watches.match(applied.events):
                     client.notify(watch_id, event)
-        for change in applied.lock_changes:
-            holder = self._attached.get(change.session)
-            if holder is not None:
-                holder.lock_changed(change, applied.revision)
+        if applied.lock_changes:
+            self._tell_of_locks(applied)
         asker = None
-        if not applied.session or applied.session in self._attached:  # else no client of ours
+        if self._attached or not applied.session:  # else no client of ours
             asker = self._desk.decided(applied)
         if applied.opened is not None:
             self._on_opened(*applied.opened, asker, now)
@@ -69,6 +67,12 @@ class Telling:
         for session in applied.ended:
             self._liveness.ended(session)
             self._desk.ended(session)
+
+    def _tell_of_locks(self, applied: Applied) -> None:
+        for change in applied.lock_changes:
+            holder = self._attached.get(change.session)
+            if holder is not None:
+                holder.lock_changed(change, applied.revision)
 
     def _tell_of_many(self, applied: Applied) -> None:
         """Tell of the changes of a large deletion or transaction, or end the watches on them.

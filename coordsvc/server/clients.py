@@ -7,7 +7,7 @@ import socket
 import ssl
 import sys
 from collections import deque
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, TypeAlias, TypeVar, cast
 
@@ -59,7 +59,7 @@ class ClientPort:
         self.driver = driver
         self.words: Callable[[str], bytes | None] = lambda _word: None
         """Return what an operator's word of four letters is answered; None: it is no such word."""
-        self.connections: dict[Hashable, ClientSocket] = {}
+        self.connections: dict[Talk, ClientSocket] = {}
         """By conversation."""
         self.sockets: dict[ClientSocket, None] = {}
         """All of them, also those whose language is not told yet."""
@@ -183,7 +183,8 @@ class ClientPort:
         counters = self.driver.counters
         undisturbed = counters.bytes_in + counters.bytes_out == self._traffic
         self._slice = min(2 * self._slice, TOLD_PER_TURN_MAX) if undisturbed else TOLD_PER_TURN
-        some = [told.popleft() for _ in range(min(self._slice, len(told)))]
+        take = told.popleft
+        some = [take() for _ in range(min(self._slice, len(told)))]
         for conversation in some:
             conversation.told = False
         for conversation in reversed(self._flush(some)):

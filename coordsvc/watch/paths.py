@@ -6,7 +6,7 @@ once, however many of its watches match. One-shot watches leave when they fire.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable
+from collections.abc import Collection, Iterable
 from typing import Final, Generic, TypeVar
 
 from coordsvc.base import limits
@@ -15,7 +15,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.events import Event
 from coordsvc.watch.table import WatchTable
 
-L = TypeVar("L", bound=Hashable)
+L = TypeVar("L")
 
 # Kinds of watches.
 DATA: Final = 0  # one-shot: the node is created, changed or deleted

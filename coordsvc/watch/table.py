@@ -6,7 +6,7 @@ walks up its own path to find those above it. So an event costs its depth and it
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable
+from collections.abc import Collection, Iterable
 from typing import Final, Generic, TypeAlias, TypeVar
 
 from coordsvc.base import limits
@@ -15,7 +15,7 @@ from coordsvc.base.paths import ROOT, is_within, parent_of
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.events import Event
 
-L = TypeVar("L", bound=Hashable)
+L = TypeVar("L")
 
 BIRTH_AND_DEATH: Final = (ops.CREATED, ops.DELETED)
 

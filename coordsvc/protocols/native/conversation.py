@@ -29,9 +29,11 @@ from coordsvc.protocols.native.reads import (
     weight_of,
 )
 from coordsvc.protocols.native.sender import authenticated, signed
+from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.disk_room import grows
 from coordsvc.replica.health import DIFFERS
+from coordsvc.replica.ports import Client
 from coordsvc.replica.reads import is_served_at_once
 from coordsvc.state.acl import READ, Who, who_at
 from coordsvc.state.commands import validate
@@ -51,8 +53,8 @@ _LISTINGS: Final = frozenset({ops.CHILDREN, ops.LOCK_GET, ops.LOCK_LIST, ops.SES
 """Reads whose answers can be as long as a page, whatever the items are."""
 
 
-class NativeConversation:
-    """One connection. A `replica.ports.Client`."""
+class NativeConversation(Client, Talk):
+    """One connection."""
 
     __slots__ = (
         "_address", "_congested", "_dirty", "_hall", "_hello", "_looks", "_named", "_outbox",

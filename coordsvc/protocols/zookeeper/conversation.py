@@ -16,7 +16,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, Answers, event_frame, failure, reply
 from coordsvc.protocols.zookeeper.connecting import Connecting
-from coordsvc.protocols.zookeeper.hall import ZooKeeperHall, error_of
+from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall, error_of
 from coordsvc.protocols.zookeeper.identification import Identification
 from coordsvc.protocols.zookeeper.jute import (
     HEADER,
@@ -44,6 +44,7 @@ from coordsvc.protocols.zookeeper.writes import (
     request_of,
 )
 from coordsvc.replica.codec import command_prefix
+from coordsvc.replica.ports import Client
 from coordsvc.state.acl import Who
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.results import Applied
@@ -60,8 +61,8 @@ _AHEAD_BYTES_MAX: Final = 8 * limits.MIB
 """Of requests in line of one connection; what comes behind is not looked at before."""
 
 
-class ZooKeeperConversation:
-    """One connection. A `replica.ports.Client`."""
+class ZooKeeperConversation(Client, Answering):
+    """One connection."""
 
     __slots__ = (
         "_address", "_ahead_bytes", "_answers", "_bare", "_congested", "_connecting", "_dirty",

@@ -20,6 +20,8 @@ from coordsvc.replica.replica import Replica
 class Answering(Talk, Protocol):
     """A conversation that answers no more while too much is unsent."""
 
+    __slots__ = ()
+
     def go_on(self) -> None:
         """Take up what has waited for that to be sent."""
 
