@@ -167,7 +167,9 @@ class Turns:
 
     def _measure_bare(self, load: Load) -> None:
         if (load.subject, load.outstanding) == ("watch", machine.RECEIVERS):
-            limit = machine.bare_fanout(max(self._seconds, fanout.SECONDS_MIN))
+            turn = partial(machine.bare_fanout, max(self._seconds, fanout.SECONDS_MIN))
+            everybody = [pid for driver in self._drivers for pid in driver.pids]
+            limit = calm.undisturbed(turn, everybody, self._say)
             self.measures.setdefault((load, BARE), []).append(limit)
 
 

@@ -15,10 +15,17 @@ from tests.bench import proc
 T = TypeVar("T")
 
 CALM_CORES: Final = 0.12
-"""Two clusters that only send heartbeats take half as much."""
+"""Three clusters that only send heartbeats take 0.07."""
 LOOK_S: Final = 0.2
-LOOKS_MAX: Final = 25
+WAIT_S_MAX: Final = 5.0
 TURNS_MAX: Final = 3
+
+
+def wait(pids: Sequence[int], *, cores: float, look_s: float, looks: int, within_s: float) -> None:
+    """Wait until these processes use no more than `cores` in so many looks in a row, or give up."""
+    until, calm = time.monotonic() + within_s, 0
+    while calm < looks and time.monotonic() < until:
+        calm = calm + 1 if _beside(lambda: time.sleep(look_s), pids)[1] <= cores else 0
 
 
 def undisturbed(turn: Callable[[], T], others: Sequence[int], say: Callable[[str], None]) -> T:
@@ -27,9 +34,7 @@ def undisturbed(turn: Callable[[], T], others: Sequence[int], say: Callable[[str
     It is taken again if they were not, whatever it found; the last one counts in any case.
     """
     for left in reversed(range(TURNS_MAX)):
-        for _ in range(LOOKS_MAX):
-            if _beside(lambda: time.sleep(LOOK_S), others)[1] <= CALM_CORES:
-                break
+        wait(others, cores=CALM_CORES, look_s=LOOK_S, looks=1, within_s=WAIT_S_MAX)
         found, cores = _beside(turn, others)
         if cores <= CALM_CORES:
             break

@@ -10,12 +10,11 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from statistics import median
 
-from tests.bench import large, proc
+from tests.bench import calm, large
 from tests.bench.figures import print_table
 from tests.bench.generator import LoadGenerator
 from tests.bench.memory import TREE
@@ -58,12 +57,7 @@ class Side:
         The heartbeats of many sessions may keep it from that for ever, so not without end.
         """
         pid = self.nodes.roles()["leader"]
-        until = time.monotonic() + SETTLE_S_MAX
-        calm = 0
-        while calm < CALM_LOOKS and time.monotonic() < until:
-            before = proc.cpu_s(pid)
-            time.sleep(CALM_S)
-            calm = calm + 1 if proc.cpu_s(pid) - before < CALM_SHARE * CALM_S else 0
+        calm.wait([pid], cores=CALM_SHARE, look_s=CALM_S, looks=CALM_LOOKS, within_s=SETTLE_S_MAX)
 
     def cost(self, loop: Loop, seconds: float) -> float:
         """Return the leader's CPU µs per operation in one round."""

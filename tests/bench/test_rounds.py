@@ -102,6 +102,14 @@ def test_a_turn_that_another_service_disturbs_is_taken_again_but_not_for_ever(
     assert len(said) == complaints
 
 
+def test_calm_is_waited_for_in_looks_in_a_row_and_not_for_ever(clock: Clock) -> None:
+    clock.busy += [(1, 2, 3), (2, 0, 999)]
+    calm.wait([1], cores=0.1, look_s=1, looks=3, within_s=60)
+    assert clock.now == 6
+    calm.wait([2], cores=0.1, look_s=1, looks=3, within_s=60)
+    assert clock.now == 66
+
+
 def test_each_service_is_measured_among_its_own_idle_sessions_and_no_others(clock: Clock) -> None:
     services = [Noting("a", 1, clock), Noting("b", 2, clock)]
     loads = [Load("write", 64, idle_sessions=9), Load("read", 64, idle_sessions=9)]
@@ -127,7 +135,7 @@ def test_a_thousand_locks_at_once_are_measured_longer_for_everybody(clock: Clock
 def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
     monkeypatch: pytest.MonkeyPatch, clock: Clock
 ) -> None:
-    monkeypatch.setattr(machine, "bare_fanout", lambda _seconds: Measure(1, 7, 7))
+    monkeypatch.setattr(machine, "bare_fanout", lambda s: clock.sleep(s) or Measure(1, 7, 7))
     turns = turns_of([Noting(OURS, 1, clock, p50_us=10), Noting("peer", 2, clock, p50_us=40)], 2)
     turns.take([FANOUT_ROWS[0].load])
     found = against._comparison(FANOUT_ROWS[0], turns.measures)
