@@ -1,5 +1,7 @@
 """What the runtime sends for: a conversation in any language."""
 
+import inspect
+
 import pytest
 
 from coordsvc.protocols.native.conversation import NativeConversation
@@ -10,8 +12,10 @@ from coordsvc.replica.ports import Client
 
 @pytest.mark.parametrize("language", [NativeConversation, ZooKeeperConversation])
 def test_each_language_has_it(language):
+    mine = inspect.signature(language.data_to_send)
+    assert mine == inspect.signature(Talk.data_to_send)
     assert {Talk, Client} < set(language.__mro__), "compiled, it would be called by name"
-    for base in (Talk, Client):
+    for base in language.__mro__[1:]:
         inherited = {name for name in vars(base) if not name.startswith("_")} - set(vars(language))
         assert not inherited, "these would do nothing, and nobody be told"
     assert "told" in language.__slots__
