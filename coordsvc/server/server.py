@@ -46,7 +46,7 @@ from coordsvc.storage.wal import WriteAheadLog
 NONCE_BYTES: Final = 24
 COMMIT_NEWS_MS: Final = 10
 """A follower without clients hears of a commit within so long; one with clients at once. Under load
-the next append tells it before that: 2 ms cost a timer for each batch, and 2 % of all CPU."""
+the next append tells it before that: a shorter wait costs the leader a timer for each batch."""
 GC_THRESHOLDS: Final = (5_000, 1, 1_000_000)
 """What is new is looked at twice, some milliseconds each; what has survived that, never: a look at
 the nodes of a large tree would stop everything for a third of a second."""

@@ -86,7 +86,7 @@ class Node:
 
     def __init__(self, name: NodeId, names: tuple[NodeId, ...], group: Group) -> None:
         settings = ReplicaSettings(
-            RaftSettings(heartbeat_ms=100, election_ms=1_000, commit_news_ms=2),
+            RaftSettings(heartbeat_ms=100, election_ms=1_000, commit_news_ms=10),
             CompactionSettings(),
         )
         start = RecoveredRaft(HardState(0, None), SnapshotMeta(0, 0, Membership(names)), [])

@@ -121,6 +121,8 @@ def cost(grow: Callable[[Group, int], None], count: int) -> dict[str, float]:
     group.begin()
     group.write(WARM_UP)
     grow(group, count)
+    for follower in group.followers:  # or what it has put off would be counted with what follows
+        follower.be_looked_at()
     group.write(WARM_UP)
     with Instructions() as write:
         group.write(ASKED)

@@ -145,7 +145,7 @@ class Run:
                 RaftSettings(
                     heartbeat_ms=election_ms // chance.choice((5, 10)),
                     election_ms=election_ms,
-                    commit_news_ms=self.world.stream("commit news").choice((0, 2)),
+                    commit_news_ms=self.world.stream("commit news").choice((0, 2, 10)),
                     lease_reads=lease_reads,
                     lease_drift_percent=drift_percent,
                 ),
