@@ -38,6 +38,7 @@ REFUSALS_MAX: Final = 6
 """A request refused so often in a row on one connection makes the client go elsewhere."""
 
 NO_BYTES: Final = b""
+EVENT_FIELDS: Final = 7
 
 PROVING_CODES: Final = frozenset(range(codes.CONDITION_FAILED + 1)) - {
     codes.BAD_PATH,
@@ -268,15 +269,24 @@ class Conversation:
                 if type(serial) is type(code) is type(revision) is int and serial > 0:
                     self._receive_reply(serial, code, revision, value, now)
                     continue
-            self._receive(message, now)
+            if not self._receive_event(message):
+                self._receive(message, now)
+
+    def _receive_event(self, message: list[object]) -> bool:
+        """Hand on an event; False if this is none. They come too often to be matched, too."""
+        if len(message) < EVENT_FIELDS or message[0] != ops.EVENT:
+            return False
+        watch_id, kind, path, revision = message[1], message[2], message[3], message[4]
+        if type(watch_id) is type(kind) is type(revision) is int and type(path) is str:
+            self._see(revision)
+            self.watches.receive_event(watch_id, (kind, path, revision), message[5], message[6])
+            return True
+        return False
 
     def _receive(self, message: list[object], now: int) -> None:
         match message:
             case [int(serial), int(code), int(revision), value, *_] if serial > 0:
                 self._receive_reply(serial, code, revision, value, now)
-            case [ops.EVENT, int(watch_id), int(kind), str(path), int(revision), stat, data, *_]:
-                self._see(revision)
-                self.watches.receive_event(watch_id, (kind, path, revision), stat, data)
             case [ops.WATCH_LOST, int(watch_id), int(code), int(revision), *_]:
                 self._see(revision)
                 self.watches.receive_lost(watch_id, code)

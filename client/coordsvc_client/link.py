@@ -247,10 +247,10 @@ class Link:
             conversation.receive_data(data, now)
         finally:
             self._flush_due = False
-        if conversation.requests.unsent:
-            self._send(now)
-        else:
+        if self._woken and not conversation.requests.unsent:
             self.poke()  # after those who were awaiting what has come
+        else:
+            self._send(now)
 
     def wire_lost(self, wire: Wire) -> None:
         """Note that a connection has ended."""

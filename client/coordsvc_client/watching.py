@@ -206,5 +206,6 @@ class WatchTable:
         """Hand an event on to its watch, unless that has ended."""
         watch = self._by_id.get(watch_id)
         if watch is not None:
-            # An array of numbers and bytes, by the protocol.
-            watch.receive(*event, cast("list[int] | None", stat), cast("bytes | None", data))
+            kind, path, revision = event  # compiled code would pass `*event` on by name
+            numbers = cast("list[int] | None", stat)  # by the protocol
+            watch.receive(kind, path, revision, numbers, cast("bytes | None", data))

@@ -164,3 +164,15 @@ def test_the_answer_to_one_watch_does_not_stand_for_the_events_due_to_another(op
     open_talk.sent()
     open_talk.say([5, codes.OK, 70, None])
     assert asked_again_from(open_talk) == [70, 70], "events come before an answer that shows more"
+
+
+def test_an_event_may_have_more_fields_and_what_only_looks_like_one_is_none(open_talk):
+    seen = []
+    open_talk.conversation.watches.add(make_watch(seen))
+    open_talk.sent()
+    open_talk.say(
+        [1, codes.OK, 5, 5],
+        [-77, 1, ops.CHANGED, "/a/no", 8, None, None],
+        [ops.EVENT, 1, ops.CHANGED, "/a", 9, None, None, "of a later version"],
+    )
+    assert seen == [(ops.CHANGED, "/a", 9)]
