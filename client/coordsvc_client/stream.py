@@ -31,8 +31,9 @@ class _Buffer:
         self.events: deque[Event] = deque()
         self.fault: CoordError | None = None
         self.watch: Watch | None = None
-        self.arrived = asyncio.Event()
-        """Set when there is something to look at; for however many who wait."""
+        self.waiting: list[asyncio.Future[None]] = []
+        """Of those who wait for something to look at. An `asyncio.Event` would cost each event a
+        coroutine more, and before Python 3.12 a system call."""
         self.settled = asyncio.Event()
         """Set once a server has taken the watch up, or it has failed."""
 
@@ -85,7 +86,9 @@ class _Buffer:
         """Let the consumer look again."""
         if self.fault is not None:
             self.settled.set()
-        self.arrived.set()
+        for arrived in self.waiting:
+            if not arrived.done():
+                arrived.set_result(None)
 
 
 class WatchStream:
@@ -127,8 +130,12 @@ class WatchStream:
                 raise buffer.fault
             if buffer.watch is None:
                 buffer.start(since=0, resync=True)
-            buffer.arrived.clear()
-            await buffer.arrived.wait()
+            arrived = buffer.loop.create_future()
+            buffer.waiting.append(arrived)
+            try:
+                await arrived
+            finally:
+                buffer.waiting.remove(arrived)
         return buffer.events.popleft()
 
     def pending(self) -> int:

@@ -99,3 +99,23 @@ async def test_several_may_share_the_events_of_one_watch():
             await c.create(name)
         async with asyncio.timeout(60):
             assert [event.path for event in await asyncio.gather(*waiting)] == ["/a", "/b", "/c"]
+
+
+@virtual
+async def test_who_looks_for_events_with_a_timeout_leaves_nothing_behind():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/") as events:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(anext(events), 1)
+        assert events._buffer.waiting == []
+
+
+@virtual
+async def test_events_that_come_together_wake_who_waits_once():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        first = asyncio.ensure_future(anext(events))
+        await asyncio.sleep(1)
+        for path in ("/a", "/b"):
+            events._buffer.deliver(ops.CREATED, path, 9, None, None)
+        assert [(await first).path, (await anext(events)).path] == ["/a", "/b"]
