@@ -39,7 +39,7 @@ CONNECTIONS: Final = 64
 PATIENCE_S: Final = 120.0
 """Some seconds are enough on a machine that has nothing else to do."""
 KEYS: Final = 100
-CHANGES: Final = 20
+CHANGES: Final = 200
 VALUE: Final = bytes(100)
 
 Step: TypeAlias = Callable[[Client, int], Awaitable[object]]
@@ -114,7 +114,7 @@ async def repeat(step: Step, clients: list[Client], *, times: int, outstanding: 
 
 
 async def watch_together(clients: list[Client]) -> None:
-    """Have all see nodes come to a parent that all watch."""
+    """Have all see nodes come to a parent that all watch, one after the other."""
     async with AsyncExitStack() as stack:
         streams = [
             await stack.enter_async_context(client.watch("/load", children=True))
@@ -122,8 +122,7 @@ async def watch_together(clients: list[Client]) -> None:
         ]
         for number in range(CHANGES):
             await clients[0].create(f"/load/seen-{number}", VALUE)
-        for stream in streams:
-            for _ in range(CHANGES):
+            for stream in streams:
                 await anext(stream)
 
 
