@@ -67,7 +67,7 @@ LEFT: Final = frozenset(
         "coordsvc/state/acl.py",  # weak references: a compiled class has none
     }
 )
-GENERATOR: Final = ("tests/bench/bare.py", "tests/bench/flows.py")
+GENERATOR: Final = ("tests/bench/bare.py", "tests/bench/flows.py", "tests/bench/tally.py")
 """The inner loops of the benchmarks' load generator, compiled in the copy only: those of the
 services that ours is compared with are compiled too."""
 CLIENT: Final = "client/"

@@ -33,6 +33,7 @@ from tests.bench.goals import (
 )
 from tests.bench.nodes import Nodes
 from tests.bench.peers import IDLE_TTL_S, Peer, find_folder
+from tests.bench.watchers import Receiver
 
 ROUNDS = 3
 SECONDS = 1.0
@@ -206,7 +207,8 @@ class Ours:
         """Return one round of one load."""
         nodes, generator = self._nodes, self._generator
         if load.subject == "watch":
-            wanted = fanout.Fanout(load.outstanding, load.door)
+            receiver: Receiver = "awaited" if self._awaited else "called back"
+            wanted = fanout.Fanout(load.outstanding, load.door, receiver)
             return fanout.run_fanout(generator, nodes, wanted, seconds=seconds)[0]
         loop = workloads.Loop(
             load.subject, load.outstanding, load.connections or 1, load.door, self._awaited

@@ -23,7 +23,7 @@ class Bare(asyncio.Protocol):
     """One connection: welcomed, then it counts events.
 
     Watchers of one node get the same bytes, which one of them decodes for all: what is measured
-    is the service, and two cores are few for it and a thousand clients.
+    is the service alone. A comparison with other services has clients of the library instead.
     """
 
     _alike: ClassVar[tuple[bytes, int]] = (b"", 0)

@@ -9,6 +9,7 @@ from typing import cast
 from tests.bench.figures import Measure, Summary, print_table, thousands
 from tests.bench.generator import LoadGenerator
 from tests.bench.nodes import Nodes
+from tests.bench.watchers import Receiver
 from tests.bench.workloads import VALUE_BYTES, measure_of
 
 SECONDS_MIN = 5.0
@@ -24,19 +25,19 @@ class Fanout:
     watchers: int
     door: str = "leader"
     """Of watchers and writer: leader, follower, or all (spread; the writer at the leader)."""
-    library: bool = False
-    """Whether the client library receives; else bare connections, which cost the machine less."""
+    receiver: Receiver = "called back"
 
     @property
     def title(self) -> str:
         """Return how a table names it."""
-        return f"{self.door}, {'library' if self.library else 'bare connections'}"
+        return f"{self.door}, {self.receiver}"
 
 
 FANOUTS = [
     Fanout(100),
     Fanout(1000),
-    Fanout(1000, library=True),
+    Fanout(1000, receiver="bare"),
+    Fanout(1000, receiver="awaited"),
     Fanout(100, "follower"),
     Fanout(1000, "follower"),
     Fanout(1000, "all"),
@@ -53,7 +54,7 @@ def run_fanout(
         addresses=nodes.addresses if fanout.door == "all" else [door],
         writer_at=[door],
         watchers=fanout.watchers,
-        library=fanout.library,
+        receiver=fanout.receiver,
         measure_s=max(seconds, SECONDS_MIN),
         value_bytes=VALUE_BYTES,
         pids=nodes.roles(),

@@ -19,16 +19,15 @@ from collections.abc import Awaitable, Callable, Coroutine
 import uvloop
 
 from coordsvc_client import Client, connect
-from coordsvc_client.watching import Watch
 from coordsvc_client.wire import codes, ops
-from tests.bench import proc
+from tests.bench import proc, watchers
 from tests.bench.awaited import Worker
 from tests.bench.bare import Bare, connect_bare
+from tests.bench.crowd import REQUEST_S, SESSION_S, close_clients, connect_clients
 from tests.bench.figures import quantile
 from tests.bench.flows import FLOWS, ROOT, Json, Run, key
+from tests.bench.tally import Tally
 
-SESSION_S = 30.0
-REQUEST_S = 20.0
 FILL_WINDOW = 512
 ATTEMPT_S = 2.0
 ATTEMPT_PAUSE_S = 0.01
@@ -89,25 +88,13 @@ class Generator:
         shape = (*addresses, count)
         if shape != self._shape:
             await self.drop_clients({})
-            gate = asyncio.Semaphore(64)
-
-            async def one(number: int) -> Client:
-                async with gate:
-                    return await connect(
-                        addresses[number % len(addresses)],
-                        name=f"bench{number}",
-                        session_timeout=SESSION_S,
-                        timeout=REQUEST_S,
-                        prefer_leader=False,
-                    )
-
-            self._clients = list(await asyncio.gather(*map(one, range(count))))
+            self._clients = await connect_clients(addresses, count)
             self._shape = shape
         return self._clients
 
     async def drop_clients(self, _job: Json) -> Json:
         """Close what is connected: the nodes will change their roles, or go away."""
-        await asyncio.gather(*(client.close() for client in self._clients))
+        await close_clients(self._clients)
         self._clients, self._shape = [], ()
         return {}
 
@@ -171,29 +158,25 @@ class Generator:
         """Write to a node that many watch, again and again; time the last delivery."""
         count, addresses = int(str(job["watchers"])), _addresses(job)
         (writer,) = await self.clients(_addresses(job, "writer_at"), 1)
-        path = f"{ROOT}/watched"
         value = b"v" * int(str(job["value_bytes"]))
-        await writer.put(path, value, parents=True)
-        got = Deliveries()
-        close = await got.watch(addresses, path, count, library=bool(job["library"]), writer=writer)
-        for _ in range(FANOUT_WARM_UP):
-            await got.round(writer, path, value, count)
-            await asyncio.sleep(FANOUT_PAUSE_S)
-        seen: list[tuple[float, float, float]] = []
-        before = Snap(_pids(job))
-        while not seen or time.perf_counter() < before.at + float(str(job["measure_s"])):
-            seen.append(await got.round(writer, path, value, count))
-            await asyncio.sleep(FANOUT_PAUSE_S)
-        after = Snap(_pids(job))
-        await close()
-        rounds = len(seen)
-        first, last, wrote = map(list, zip(*seen, strict=True))
+        await writer.put(watchers.PATH, value, parents=True)
+        tally = Tally(count)
+        seen: list[watchers.Times] = []
+        async with watchers.WATCHERS[str(job["receiver"])](addresses, count, tally):
+            for _ in range(FANOUT_WARM_UP):
+                await watchers.write_to_all(writer, value, tally)
+                await asyncio.sleep(FANOUT_PAUSE_S)
+            before = Snap(_pids(job))
+            while not seen or time.perf_counter() < before.at + float(str(job["measure_s"])):
+                seen.append(await watchers.write_to_all(writer, value, tally))
+                await asyncio.sleep(FANOUT_PAUSE_S)
+            after = Snap(_pids(job))
         return {
-            **before.until(after, rounds * count),
-            **spread_of(last),
-            "first_p50_us": spread_of(first)["p50_us"],
-            "write_p50_us": spread_of(wrote)["p50_us"],
-            "rounds": rounds,
+            **before.until(after, len(seen) * count),
+            **spread_of([times.last for times in seen]),
+            "first_p50_us": spread_of([times.first for times in seen])["p50_us"],
+            "write_p50_us": spread_of([times.answered for times in seen])["p50_us"],
+            "rounds": len(seen),
             "errors": {},
         }
 
@@ -287,86 +270,6 @@ class Generator:
             else:
                 bare.send(*request)
         return {}
-
-
-class Deliveries:
-    """Counts what reaches the watchers of one write."""
-
-    def __init__(self) -> None:
-        self._count = 0
-        self._wanted = -1
-        self._first = 0.0
-        self._all: asyncio.Event = asyncio.Event()
-
-    def one(self) -> None:
-        """Count one."""
-        self._count += 1
-        if self._count == 1:
-            self._first = time.perf_counter()
-        if self._count == self._wanted:
-            self._all.set()
-
-    async def watch(
-        self, addresses: list[str], path: str, count: int, *, library: bool, writer: Client
-    ) -> Callable[[], Coroutine[None, None, None]]:
-        """Have `count` connections watch `path`; return what ends them."""
-        if not library:
-            bares = await connect_bare(addresses, count, delivered=self.one)
-            for bare in bares:
-                await bare.ask(
-                    ops.WATCH, 1, ops.SEQUENTIAL, writer.revision, path, ops.WATCH_NODE, 0, False
-                )
-
-            async def close() -> None:
-                for bare in bares:
-                    bare.close()
-
-            return close
-        others = Generator()
-        clients = await others.clients(addresses, count)
-        started = [asyncio.Event() for _ in clients]
-        for client, event in zip(clients, started, strict=True):
-            watch = Watch(
-                path,
-                mode=ops.WATCH_NODE,
-                since=0,
-                with_data=False,
-                deliver=lambda *_: self.one(),
-                fail=lambda code, text: sys.exit(f"a watch failed: {code} {text}"),
-            )
-            watch.on_start = event.set
-            client.link.conversation.watches.add(watch)
-            client.link.poke()
-        for event in started:
-            await event.wait()
-
-        async def close_clients() -> None:
-            await others.drop_clients({})
-
-        return close_clients
-
-    async def round(
-        self, writer: Client, path: str, value: bytes, count: int
-    ) -> tuple[float, float, float]:
-        """Write once; return seconds to the first and the last delivery, and to the answer."""
-        self._count, self._wanted = 0, count
-        self._all.clear()
-        answered = asyncio.Event()
-        wrote = 0.0
-
-        def done(code: int, _revision: int, _value: object) -> None:
-            nonlocal wrote
-            assert code == codes.OK, codes.NAMES[code]
-            wrote = time.perf_counter()
-            answered.set()
-
-        began = time.perf_counter()
-        writer.submit(ops.SET, (path, value, -1, ()), done)
-        async with asyncio.timeout(REQUEST_S):
-            await self._all.wait()
-            last = time.perf_counter()
-            await answered.wait()
-        return self._first - began, last - began, wrote - began
 
 
 def _begin(run: Run, askers: list[Client], workload: str, *, awaited: bool) -> Awaitable[object]:

@@ -17,10 +17,12 @@ from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Endpoints, parse_address
 from coordsvc_client.link import Link
+from coordsvc_client.watching import Watch
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.bench.flows import FLOWS, Run
 from tests.bench.lockstep import PATH, Calls, Group
+from tests.bench.tally import Tally
 
 CONNECTIONS = 20
 ROUNDS = 20
@@ -88,6 +90,31 @@ async def test_an_answer_and_the_next_request_take_few_calls_of_a_client(
                 wire.data_received(answer)
     each = calls.count / ROUNDS / CONNECTIONS
     assert each <= most, f"{each:.1f} calls for an operation"
+    await asyncio.gather(*(client.link.close() for client in clients))
+
+
+async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loop() -> None:
+    ends = Ends()
+    clients, wires = await linked(ends)
+    tally = Tally(ROUNDS * CONNECTIONS)
+    for client, wire in zip(clients, wires, strict=True):
+        watch = Watch(
+            PATH, mode=ops.WATCH_NODE, since=0, with_data=False, deliver=tally.event, fail=Mock()
+        )
+        client.link.conversation.watches.add(watch)
+        client.link.poke()
+        await asyncio.sleep(0)
+        wire.data_received(encode_frame([[watch.id, 0, 7, 7]]))
+    await asyncio.sleep(0)
+    with Calls() as calls:
+        for revision in range(8, 8 + ROUNDS):
+            event = encode_frame([[ops.EVENT, 1, ops.CHANGED, PATH, revision, STAT, None]])
+            for wire in wires:
+                wire.data_received(event)
+            await asyncio.sleep(0)
+    assert tally.complete.is_set()
+    each = calls.count / ROUNDS / CONNECTIONS
+    assert each <= 20, f"{each:.1f} calls for an event"
     await asyncio.gather(*(client.link.close() for client in clients))
 
 

@@ -7,12 +7,12 @@ import itertools
 from collections.abc import Iterator
 from pathlib import Path
 from typing import cast
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, calm, growth, load, machine, peers, workloads
+from tests.bench import against, calm, fanout, growth, load, machine, peers, watchers, workloads
 from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
 from tests.bench.figures import Measure
@@ -20,6 +20,7 @@ from tests.bench.generator import LoadGenerator
 from tests.bench.goals import FANOUT_ROWS, Load
 from tests.bench.load import Generator
 from tests.bench.nodes import Nodes
+from tests.bench.tally import Tally
 
 
 class Clock:
@@ -142,6 +143,16 @@ def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
     assert (found.bare, found.ratio) == ([7, 7], 0.25)
 
 
+@pytest.mark.parametrize(("awaited", "receiver"), [(False, "called back"), (True, "awaited")])
+def test_our_watchers_in_a_comparison_are_clients_of_the_library(
+    monkeypatch: pytest.MonkeyPatch, awaited: bool, receiver: str
+) -> None:
+    monkeypatch.setattr(fanout, "measure_of", Mock())
+    generator = MagicMock()
+    against.Ours(MagicMock(), generator, Mock(), awaited=awaited).drive(FANOUT_ROWS[0].load, 1)
+    assert generator.run.call_args.kwargs["receiver"] == receiver
+
+
 def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:
     both = Mock(**{"small.cost.return_value": 10, "large.cost.return_value": 15})
     grown = growth.Growth("nodes", growth.WRITE, [1], Mock())
@@ -195,3 +206,22 @@ async def test_every_durable_operation_counted_is_in_the_log(
                 assert not found["errors"]
                 assert entries <= witness.revision - before <= entries + 10, "some are sessions'"
         await generator.drop_clients({})
+
+
+@pytest.mark.slow
+async def test_a_write_is_timed_until_every_watcher_has_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Nodes(tmp_path) as nodes:
+        async with connect(nodes.addresses) as writer:
+            await writer.put(watchers.PATH, b"", parents=True)
+            for watching in watchers.WATCHERS.values():
+                tally = Tally(5)
+                async with watching([nodes.door("leader")], 5, tally):
+                    times = await watchers.write_to_all(writer, b"v", tally)
+                assert 0 < times.first < times.last
+            monkeypatch.setattr(watchers, "REQUEST_S", 0.5)
+            tally = Tally(5)
+            async with watchers.WATCHERS["called back"](nodes.addresses, 4, tally):
+                with pytest.raises(TimeoutError):
+                    await watchers.write_to_all(writer, b"v", tally)
