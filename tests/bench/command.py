@@ -135,7 +135,7 @@ def parser() -> argparse.ArgumentParser:
         "--against", metavar="PEERS", help="compare with other services: etcd,zookeeper"
     )
     found.add_argument(
-        "--awaited", action="store_true", help="with --against: our closed loops await their calls"
+        "--awaited", action="store_true", help="with --against: our clients await calls and events"
     )
     found.add_argument("--only", default="", help="tables: only rows whose name contains this")
     found.add_argument(

@@ -26,6 +26,7 @@ BLOCK = re.compile(
 )
 RUN_BY = {"sh": ["sh", "-eu", "-c"], "python": [sys.executable, "-c"]}
 LINK = re.compile(r"\]\((?!https?:)([^)#]+)[^)]*\)")
+EMPTY_TABLE = re.compile(r"^\|[-:|]+\|\n(?!\|)", re.MULTILINE)
 PORT = re.compile(r"\b127\.0\.0\.1:(218[123]|818[123])\b")
 
 
@@ -102,11 +103,19 @@ def test_every_block_does_what_it_says(dev, document, count):
     assert run == count, "a block was added or left out: is it run?"
 
 
-@pytest.mark.parametrize(
+each_document = pytest.mark.parametrize(
     "document",
     sorted(path for pattern in ("*.md", "docs/**/*.md") for path in ROOT.glob(pattern)),
     ids=lambda path: str(path.relative_to(ROOT)),
 )
+
+
+@each_document
+def test_no_table_of_a_document_is_empty(document):
+    assert not EMPTY_TABLE.search(document.read_text())
+
+
+@each_document
 def test_the_links_of_a_document_lead_somewhere(document):
     for target in LINK.findall(document.read_text()):
         assert (document.parent / target).exists(), target
