@@ -35,6 +35,7 @@ STEADY_PAUSE_S = 0.005
 """Between the writes of one steady writer, as the load generators of the peers have it."""
 FANOUT_PAUSE_S = 0.02
 FANOUT_WARM_UP = 5
+FANOUT_SETUP_S_MAX = 120.0
 PINGS_PER_TIMEOUT = 3
 WATCHES_PER_CONNECTION = 1_000
 WATCHES_AT_ONCE = 100
@@ -162,12 +163,15 @@ class Generator:
         await writer.put(watchers.PATH, value, parents=True)
         tally = Tally(count)
         seen: list[watchers.Times] = []
-        async with watchers.WATCHERS[str(job["receiver"])](addresses, count, tally):
+        measure_s = float(str(job["measure_s"]))
+        watching = watchers.WATCHERS[str(job["receiver"])](addresses, count, tally)
+        # A watch waits for a server as long as it takes.
+        async with asyncio.timeout(measure_s + FANOUT_SETUP_S_MAX), watching:
             for _ in range(FANOUT_WARM_UP):
                 await watchers.write_to_all(writer, value, tally)
                 await asyncio.sleep(FANOUT_PAUSE_S)
             before = Snap(_pids(job))
-            while not seen or time.perf_counter() < before.at + float(str(job["measure_s"])):
+            while not seen or time.perf_counter() < before.at + measure_s:
                 seen.append(await watchers.write_to_all(writer, value, tally))
                 await asyncio.sleep(FANOUT_PAUSE_S)
             after = Snap(_pids(job))
