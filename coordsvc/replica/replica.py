@@ -116,8 +116,8 @@ class Replica:
         """Take in a client; it hears from now on who leads. What was put off is applied first."""
         self.desk.connected[client] = None
         self._applying.due = 0
-        if self._commit > self.machine.revision and not self.health.differs:
-            self._applying.apply(self.machine, self._commit, self.now)
+        if not self.health.differs:
+            self._applying.make_up(self.machine, self._commit, self.desk, self.now)
 
     def enter(self, client: Client, op: int, *arguments: Value) -> None:
         """Have `client` open or take over a session as `op` says; it is welcomed or rejected."""

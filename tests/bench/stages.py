@@ -120,6 +120,7 @@ class Watched:
             take_messages=timed(TURN, replica.take_messages),
             take_effects=timed(TURN, replica.take_effects),
             catch_up=timed(APPLY, replica.catch_up),
+            connect=timed(APPLY, replica.connect, "follower"),  # for what it has put off
         )
         step = node.step
 

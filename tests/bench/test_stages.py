@@ -39,3 +39,13 @@ def test_each_stage_is_seen(monkeypatch, workload, unseen):
     assert {role for role, _ in spent} == set(stages.ROLES)
     assert all(us >= 0 for us in spent.values())
     assert lockstep.codec is codec
+
+
+def test_what_a_follower_has_put_off_is_timed_too(monkeypatch):
+    watched = Watched()
+    followers = [node.replica for node in watched.group.followers]
+    # A clock by which each entry that a follower applies takes a second, and nothing else any time.
+    monkeypatch.setattr(stages.time, "perf_counter", lambda: sum(f.applied for f in followers))
+    monkeypatch.setattr(stages, "OPERATIONS", 1_000)
+    spent = watched.round(stages.ASKED["write"])
+    assert spent["follower", stages.APPLY] == pytest.approx(1e6, rel=0.15)

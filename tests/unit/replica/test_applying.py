@@ -112,9 +112,21 @@ def test_entries_gather_only_where_nobody_looks(told, checkpoints, looking):
     names = ("connected", "administered", "behind")
     here = SimpleNamespace(**{name: name == looking for name in names})
     applying.put_off(7, 7, here, here)
-    assert applying.due == (0 if looking else 7 + module.APPLIED_PER_TURN_MAX)
+    assert applying.due == (0 if looking else 7 + module.PUT_OFF_MAX)
     applying.put_off(7, 8, here, here)
     assert applying.due == 0, "they are being applied already"
+
+
+@pytest.mark.parametrize(
+    ("clients", "most"), [(1, module.PUT_OFF_MAX), (2, module.APPLIED_PER_TURN_MAX)]
+)
+def test_for_a_client_no_more_is_applied_at_once_than_may_have_gathered(
+    told, checkpoints, clients, most
+):
+    machine, commit = StateMachine(), module.PUT_OFF_MAX + 1
+    desk = SimpleNamespace(connected=range(clients))
+    Applying(Log(commit), told, checkpoints).make_up(machine, commit, desk, 5)
+    assert machine.revision == most
 
 
 def test_an_entry_of_an_unknown_kind_is_not_passed_over(told, checkpoints):

@@ -13,7 +13,8 @@ def write_one_by_one(cluster, client, count):
     return client.answers[serial].revision
 
 
-def test_a_follower_at_whom_nobody_looks_applies_many_together(cluster):
+def test_a_follower_at_whom_nobody_looks_applies_many_together(cluster, monkeypatch):
+    monkeypatch.setattr(applying, "PUT_OFF_MAX", 30)
     leader, (one, other) = cluster[cluster.leader], map(cluster.__getitem__, cluster.followers)
     client, _looks = cluster.client(cluster.leader), cluster.client(cluster.followers[1])
     cluster.advance(2 * replica.HOUSEKEEPING_MS)
@@ -24,8 +25,8 @@ def test_a_follower_at_whom_nobody_looks_applies_many_together(cluster):
     assert one.is_quiet
     cluster.advance(replica.HOUSEKEEPING_MS)
     assert one.applied == last
-    last = write_one_by_one(cluster, client, applying.APPLIED_PER_TURN_MAX + 2)
-    assert last - one.applied < applying.APPLIED_PER_TURN_MAX
+    last = write_one_by_one(cluster, client, 100)
+    assert last - one.applied < 30
 
 
 def test_who_comes_to_a_follower_finds_applied_what_is_decided(cluster, make_client):
@@ -52,7 +53,8 @@ def test_who_comes_to_a_follower_finds_applied_what_is_decided(cluster, make_cli
 def test_a_client_that_connects_is_judged_by_all_that_is_decided(cluster, make_client):
     # It may have seen the last revision elsewhere: here it must not look like the future.
     follower = cluster[cluster.followers[0]]
-    last = write_one_by_one(cluster, cluster.client(cluster.leader), 20)
-    assert follower.applied < last
+    turn = applying.APPLIED_PER_TURN_MAX
+    last = write_one_by_one(cluster, cluster.client(cluster.leader), 3 * turn)
+    assert follower.applied < last - 2 * turn
     make_client(follower)
     assert follower.applied == last
