@@ -1,6 +1,6 @@
 """Turns of one replica: gather inputs, take the effects once, carry them out.
 
-The only place where the replica meets clock, disk and sockets. Everything that arrives in one
+The only place where the replica meets clock, disk and sockets. All that clients send in one
 turn of the event loop is answered by one `take_effects`.
 """
 
@@ -109,12 +109,15 @@ class Driver:
             self._loop.call_soon(self._turn)
 
     def respond(self) -> None:
-        """Send what may leave at once; have a turn soon, unless it would do nothing."""
+        """Send what may leave at once; have a turn, unless one is coming or it would do nothing.
+
+        For what another replica said, which is a batch already: it waits for nothing else.
+        """
         if self.stopped:
             return
         self._send_ahead()
         if not self.scheduled and not self.replica.is_quiet:
-            self.schedule()
+            self._turn()
 
     def _send_ahead(self) -> None:
         messages = self.replica.take_messages()

@@ -201,13 +201,15 @@ class SimServer:
             self._scheduled = True
             self.process.after(0, self.turn)
 
-    def respond(self) -> None:
-        """Send what may leave at once, and have a turn soon unless it would do nothing."""
+    def respond(self, *, at_once: bool = False) -> None:
+        """Send what may leave, and have a turn, soon or `at_once`, unless it would do nothing."""
         self._send_ahead()
         if self._scheduled:
             return
         if self.replica.is_quiet:
             self._spare_a_turn()
+        elif at_once:
+            self.turn()
         else:
             self.schedule()
 

@@ -48,6 +48,9 @@ class Owner(Protocol):
     def schedule(self) -> None:
         """Have a turn."""
 
+    def respond(self, *, at_once: bool) -> None:
+        """Have a turn, unless it would do nothing."""
+
 
 class PeerLinks:
     """All links of one server: one per pair, dialled by the smaller name.
@@ -193,7 +196,7 @@ class PeerLink:
         for message in found:
             self._wanted = self._wanted and not isinstance(message, Dismissal)
             owner.replica.receive(self._peer, message, now)
-        owner.respond()
+        owner.respond(at_once=True)
 
     def dismiss_if_unwanted(self) -> None:
         """Close the link if the membership has no place for the other side any more."""

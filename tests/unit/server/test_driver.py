@@ -173,11 +173,16 @@ async def test_a_turn_that_would_do_nothing_is_spared(stand):
     stand.driver.respond()
     await asyncio.sleep(0.01)
     assert stand.replica.turns == 0
-    stand.replica.is_quiet = False
+
+
+async def test_what_another_replica_says_has_its_turn_at_once_unless_one_is_coming(stand):
     stand.driver.respond()
-    stand.driver.respond()
-    await asyncio.sleep(0.01)
     assert stand.replica.turns == 1
+    stand.driver.schedule()
+    stand.driver.respond()
+    assert stand.replica.turns == 1, "clients are being heard, and share it"
+    await asyncio.sleep(0.01)
+    assert stand.replica.turns == 2
 
 
 async def test_messages_go_to_the_peers(stand):
