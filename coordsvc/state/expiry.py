@@ -37,7 +37,8 @@ class Deadlines:
     def set(self, path: str, due_ms: Millis) -> None:
         """Make `path` due at `due_ms`, whatever it was before."""
         self.due_at[path] = due_ms
-        if self._queued.get(path, due_ms + 1) > due_ms:
+        queued_ms = self._queued.get(path)
+        if queued_ms is None or queued_ms > due_ms:
             self._queued[path] = due_ms
             heappush(self._heap, (due_ms, path))
             if len(self._heap) > 2 * len(self.due_at) + _SLACK:

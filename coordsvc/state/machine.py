@@ -129,7 +129,8 @@ class StateMachine:
         kept = replies.kept
         if serial <= replies.last_serial or kept is NOTHING:
             return self._apply_generally(entry)
-        while kept and kept[0][0] < floor:
+        replaces = len(kept) == 1 and replies.last_serial < floor  # it asks one at a time
+        while not replaces and kept and kept[0][0] < floor:
             kept.pop(0)
         if len(kept) >= limits.REPLIES_PER_SESSION_MAX:
             return self._apply_generally(entry)
@@ -137,7 +138,10 @@ class StateMachine:
         if applied is None:
             return self._apply_generally(entry)
         replies.last_serial = serial
-        kept.append((serial, codes.OK, index, applied.value))
+        if replaces:  # to empty a list frees its memory, and to fill it asks for that again
+            kept[0] = (serial, codes.OK, index, applied.value)
+        else:
+            kept.append((serial, codes.OK, index, applied.value))
         return applied
 
     def _apply_generally(self, entry: EntryParts) -> Applied:
