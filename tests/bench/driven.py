@@ -137,15 +137,21 @@ class Driven(ABC):
         self.load("fill", "-n", KEYS)
         seconds = JVM_WARM_UP_S if self.name == "zookeeper" else 1
         for workload in ("put", "sread", "cd", "lread", "lock"):
-            self.load(
-                workload, "-c", 64, "-conns", self.connections(64), "-warm", 0.1, "-dur", seconds
-            )
+            self._warm_up_by(workload, seconds)
 
     def warm_up_writes(self) -> None:
         """Have writes run for a while."""
         self.load("fill", "-n", KEYS)
-        connections = self.connections(64)
-        self.load("put", "-c", 64, "-conns", connections, "-warm", 0.1, "-dur", 3)
+        self._warm_up_by("put", 3)
+
+    def _warm_up_by(self, workload: str, seconds: int) -> None:
+        """Have one load run; twice if it fails, as it may on a service that is still cold."""
+        arguments = ("-c", 64, "-conns", self.connections(64), "-warm", 0.1, "-dur", seconds)
+        try:
+            self.load(workload, *arguments)
+        except PeersError as error:
+            print(f"  {error}; warmed up again", flush=True)
+            self.load(workload, *arguments)
 
     def loop(
         self,

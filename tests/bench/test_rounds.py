@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
 from collections.abc import Iterator
 from pathlib import Path
 from typing import cast
-from unittest.mock import MagicMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
@@ -15,6 +16,7 @@ from coordsvc_client import connect
 from tests.bench import against, calm, fanout, growth, load, machine, peers, watchers, workloads
 from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
+from tests.bench.driven import PeersError
 from tests.bench.figures import Measure
 from tests.bench.generator import LoadGenerator
 from tests.bench.goals import FANOUT_ROWS, Load
@@ -225,3 +227,30 @@ async def test_a_write_is_timed_until_every_watcher_has_it(
             async with watchers.WATCHERS["called back"](nodes.addresses, 4, tally):
                 with pytest.raises(TimeoutError):
                     await watchers.write_to_all(writer, b"v", tally)
+
+
+def test_a_load_that_fails_in_warming_up_is_tried_once_more(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv(peers.STATE_VARIABLE, str(tmp_path))
+    (tmp_path / "goload").touch()
+    peer, late = peers.Peer("zookeeper", tmp_path), PeersError("timed out")
+    monkeypatch.setattr(peer, "load", Mock(side_effect=[{}, late, {}, {}, late, late]))
+    peer.warm_up_writes()
+    assert "timed out; warmed up again" in capsys.readouterr().out
+    with pytest.raises(PeersError):
+        peer.warm_up_writes()
+
+
+async def test_a_fanout_ends_if_its_watches_are_never_taken_up(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    never = MagicMock()
+    never.__aenter__.side_effect = asyncio.Event().wait
+    monkeypatch.setitem(watchers.WATCHERS, "bare", lambda *_: never)
+    monkeypatch.setattr(load, "connect_clients", AsyncMock(return_value=[AsyncMock()]))
+    monkeypatch.setattr(load, "FANOUT_SETUP_S_MAX", 0.01)
+    job = {"watchers": 1, "addresses": [], "writer_at": [], "value_bytes": 1, "measure_s": 0}
+    running = asyncio.create_task(Generator().fanout(job | {"receiver": "bare"}))
+    await asyncio.wait([running], timeout=10)
+    assert isinstance(running.exception(), TimeoutError)
