@@ -21,8 +21,8 @@ Skip: TypeAlias = Callable[[Index, Millis], None]
 
 APPLIED_PER_TURN_MAX: Final = 128  # answers go out and requests come in between
 PUT_OFF_MAX: Final = 4_096
-"""Entries that gather where nobody looks: a few milliseconds for whoever comes. Housekeeping is
-nearly always sooner, and at another time on each follower, so that not all of them are busy."""
+"""Entries that gather where nobody looks; whoever comes waits for them. Housekeeping is nearly
+always sooner, and at another time on each follower, so that not all of them are busy."""
 CHANGES_PER_TURN_MAX: Final = 1_000
 """Nodes changed by entries that change several: whoever has more to do goes on in the next turn.
 
@@ -52,16 +52,6 @@ class Applying:
         """
         seen = desk.connected or desk.administered or reads.behind or applied < commit
         self.due = 0 if seen else applied + PUT_OFF_MAX
-
-    def make_up(self, machine: StateMachine, commit: Index, desk: Desk, now: Millis) -> None:
-        """Apply for a client that has just come as much as may have been put off.
-
-        Only the first finds more than a turn's worth. Who is further behind goes on in turns.
-        """
-        for _ in range(PUT_OFF_MAX // APPLIED_PER_TURN_MAX if len(desk.connected) == 1 else 1):
-            if machine.revision >= commit:
-                return
-            self.apply(machine, commit, now)
 
     def apply(self, machine: StateMachine, commit: Index, now: Millis) -> None:
         """Apply the entries up to `commit`, but no more than fit a turn; tell each outcome.

@@ -79,7 +79,8 @@ class Replica:
         self.leader_changes = 0
         """How often this replica has learnt of a new leader."""
         self._chance, self._log = chance, log
-        self._commit: Index = recovered.raft.snapshot.index
+        self.decided: Index = recovered.raft.snapshot.index
+        """The revision that the state will reach without another word from anybody."""
         self.writes = LogWrites(self.encoder)
         self._proposals = Proposals(self.raft, self.desk, self.writes)
         self._due = DueWork(self.raft, self.liveness, self._proposals, chance=chance, log=log)
@@ -113,11 +114,9 @@ class Replica:
     # ------------------------------------------------------------------ inputs from clients
 
     def connect(self, client: Client) -> None:
-        """Take in a client; it hears from now on who leads. What was put off is applied first."""
+        """Take in a client; it hears from now on who leads. What was put off is applied next."""
         self.desk.connected[client] = None
         self._applying.due = 0
-        if not self.health.differs:
-            self._applying.make_up(self.machine, self._commit, self.desk, self.now)
 
     def enter(self, client: Client, op: int, *arguments: Value) -> None:
         """Have `client` open or take over a session as `op` says; it is welcomed or rejected."""
@@ -244,7 +243,7 @@ class Replica:
     def persisted(self, now: Millis) -> bool:
         """The oldest unfinished Write is on disk; tell whether that calls for a turn."""
         self.writes.persisted(self.raft, self._effects, now)
-        is_due = self.raft.commit > self._commit or bool(self.desk.outgoing)  # `are_ripe` takes it
+        is_due = self.raft.commit > self.decided or bool(self.desk.outgoing)  # `are_ripe` takes it
         return is_due or self._proposals.are_ripe()
 
     def wake(self, now: Millis) -> None:
@@ -253,7 +252,7 @@ class Replica:
 
     def deadline(self) -> Millis:
         """When to call wake() next, if nothing happens before."""
-        if self._applying.due <= self._commit > self.machine.revision and not self.health.differs:
+        if self._applying.due <= self.decided > self.machine.revision and not self.health.differs:
             return 0
         return min(self.raft.deadline(), self._housekeeping_at)
 
@@ -296,7 +295,7 @@ class Replica:
         if self.leading:  # it was elected while the snapshot was on its way
             self._due.go_on_with(machine, now)
         self.health.rebuilt(meta.index)
-        self._commit = max(self._commit, meta.index)
+        self.decided = max(self.decided, meta.index)
         self.snapshots.compaction.installed(meta.index)
         # Answers, events and grants may have been skipped: clients that come back ask for them.
         self.desk.send_away(codes.BEHIND, "this replica had fallen too far behind")
@@ -331,7 +330,7 @@ class Replica:
             and not (self._effects or self.desk.outgoing or self._proposals.are_ripe())
             and not (self.reads.unasked or self.reads.are_ripe(self.applied))
             and not (self._log_may_be_long or self.snapshots.compaction.asked)
-            and not self._applying.due <= self._commit > self.machine.revision
+            and not self._applying.due <= self.decided > self.machine.revision
         )
 
     def take_messages(self) -> list[tuple[NodeId, PeerMessage]]:
@@ -348,11 +347,11 @@ class Replica:
         """
         if not self.health.differs:
             machine, compaction = self.machine, self.snapshots.compaction
-            if self._applying.due <= self._commit > machine.revision:
-                self._applying.apply(machine, self._commit, now)
+            if self._applying.due <= self.decided > machine.revision:
+                self._applying.apply(machine, self.decided, now)
                 self._log_may_be_long |= machine.revision >= self.snapshots.look_at
                 if self._regime[0] != self.node:
-                    self._applying.put_off(machine.revision, self._commit, self.desk, self.reads)
+                    self._applying.put_off(machine.revision, self.decided, self.desk, self.reads)
             self.reads.serve(machine.revision)
             if self._log_may_be_long or compaction.asked:
                 self._log_may_be_long = False
@@ -402,7 +401,7 @@ class Replica:
         if ready.membership_changed:
             self.members.settle(self._effects)
             self.desk.tell_who_leads(self.raft.leader, self.raft.term)
-        self._commit = max(self._commit, ready.commit)
+        self.decided = max(self.decided, ready.commit)
         for token, index in ready.reads:
             self._on_confirmed(self._confirmations.confirmed(token, index), now)
         for token in ready.reads_failed:

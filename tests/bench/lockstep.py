@@ -138,6 +138,8 @@ class Node:
         """Let a client come and go: what was put off while nobody looked is done, and counts."""
         visitor = NativeConversation(self.hall, "10.0.0.3:1")
         self.replica.connect(visitor)
+        while self.replica.applied < self.replica.decided:
+            self.scheduled |= self.replica.catch_up(self.group.now)
         self.replica.disconnect(visitor)
 
     def _send(self, messages: list[tuple[NodeId, PeerMessage]]) -> None:

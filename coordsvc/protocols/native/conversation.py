@@ -152,6 +152,9 @@ class NativeConversation(Client, Talk):
             self._who, self._named = authenticated(self._who, hello.credentials, digest), True
         self._stage = _ATTACHING
         self._replica.connect(self)
+        needed = hello.last_revision
+        if hello.session == ops.NO_SESSION:  # a session is opened behind what is decided anyway
+            needed = max(needed, self._replica.decided)
         if self._replica.stopping:
             self.rejected(codes.STOPPING, "this server is stopping")
         elif self._replica.health.differs:
@@ -165,16 +168,11 @@ class NativeConversation(Client, Talk):
                 min_revision=hello.last_revision,
                 now=now,
             )
-        elif hello.last_revision > self._replica.applied:
+        elif needed > self._replica.applied:
             # Here it would see time run backwards. If this is a member that lags it catches up;
             # if the whole cluster was set back (restored too low), nobody takes this client in.
             self._replica.read(
-                self,
-                0,
-                Arrive(hello),
-                consistency=ops.SEQUENTIAL,
-                min_revision=hello.last_revision,
-                now=now,
+                self, 0, Arrive(hello), consistency=ops.SEQUENTIAL, min_revision=needed, now=now
             )
         else:
             self._take_in(hello)

@@ -30,13 +30,16 @@ class Connecting:
         """Of the session: as asked for, within the bounds of this server."""
 
     def take(self, frame: bytes) -> bool:
-        """Take the first frame; tell whether its sender can be served here."""
+        """Take the first frame; tell whether its sender can be served here.
+
+        What is decided will do, applied or not: the session stands in the log behind it.
+        """
         hall, replica = self._hall, self._hall.replica
         try:
             request = read_connect_request(Reader(frame))
         except JuteError:
             return False
-        if replica.stopping or replica.health.differs or request.last_zxid_seen > replica.applied:
+        if replica.stopping or replica.health.differs or request.last_zxid_seen > replica.decided:
             return False  # a client must not travel back in time: it goes to another server
         self._request = request
         self.timeout_ms = min(

@@ -33,6 +33,8 @@ def welcome(
     A session that is known here is gone on with, in name only, and so is one that was only ever
     a name; whether another one is over nobody can tell without a quorum.
     """
+    if greeting.last_zxid_seen > hall.replica.applied:
+        return None  # it reads at once, and must not travel back in time
     if not greeting.session:
         password = hall.new_password()
         session = LOCAL | int.from_bytes(password[:7], "big")

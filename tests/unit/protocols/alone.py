@@ -36,6 +36,14 @@ class Alone:
     def machine(self):
         return self.replica.machine
 
+    def decide(self):
+        """Have what was asked for decided, but not applied; return the revision of the last."""
+        self.replica.take_effects(self.now, self.now)
+        self.replica.persisted(self.now)
+        self.replica.take_effects(self.now, self.now)
+        assert self.replica.decided > self.replica.applied
+        return self.replica.decided
+
     def turn(self):
         """Carry everything out until nothing is left to do."""
         for _ in range(20):

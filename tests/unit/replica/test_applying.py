@@ -117,18 +117,6 @@ def test_entries_gather_only_where_nobody_looks(told, checkpoints, looking):
     assert applying.due == 0, "they are being applied already"
 
 
-@pytest.mark.parametrize(
-    ("clients", "most"), [(1, module.PUT_OFF_MAX), (2, module.APPLIED_PER_TURN_MAX)]
-)
-def test_for_a_client_no_more_is_applied_at_once_than_may_have_gathered(
-    told, checkpoints, clients, most
-):
-    machine, commit = StateMachine(), module.PUT_OFF_MAX + 1
-    desk = SimpleNamespace(connected=range(clients))
-    Applying(Log(commit), told, checkpoints).make_up(machine, commit, desk, 5)
-    assert machine.revision == most
-
-
 def test_an_entry_of_an_unknown_kind_is_not_passed_over(told, checkpoints):
     log, machine = Log(4), StateMachine()
     log.all[1] = (1, 99, 2, b"")

@@ -50,11 +50,16 @@ def test_who_comes_to_a_follower_finds_applied_what_is_decided(cluster, make_cli
         assert follower.applied == last
 
 
-def test_a_client_that_connects_is_judged_by_all_that_is_decided(cluster, make_client):
-    # It may have seen the last revision elsewhere: here it must not look like the future.
+def test_for_a_client_that_connects_what_was_put_off_is_applied_in_turns(cluster, make_client):
+    # Only a turn is bounded, and stops the node if applying fails half-way.
     follower = cluster[cluster.followers[0]]
     turn = applying.APPLIED_PER_TURN_MAX
     last = write_one_by_one(cluster, cluster.client(cluster.leader), 3 * turn)
-    assert follower.applied < last - 2 * turn
+    before = follower.applied
+    assert before < last - 2 * turn
     make_client(follower)
+    assert (follower.applied, follower.decided, follower.is_quiet) == (before, last, False)
+    follower.catch_up(cluster.now)
+    assert follower.applied == before + turn
+    cluster.settle()
     assert follower.applied == last

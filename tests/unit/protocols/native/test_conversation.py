@@ -254,6 +254,16 @@ def test_who_has_seen_more_is_taken_in_when_the_server_has_caught_up(house, sess
 
 
 @pytest.mark.parametrize("session", [0, ops.NO_SESSION])
+def test_who_comes_reads_all_that_is_decided_although_it_was_not_applied(house, guest, session):
+    guest.put("/a")
+    house.decide()
+    welcome, answer = house.guest().hello(session, behind=[[ops.STAT, 1, ops.STALE, 0, "/a"]])
+    assert welcome[0] == ops.WELCOME
+    assert answer[1] == codes.OK
+    assert answer[3] is not None
+
+
+@pytest.mark.parametrize("session", [0, ops.NO_SESSION])
 def test_a_server_that_was_set_back_takes_nobody_in_who_has_seen_more(house, session):
     guest = house.guest()
     sessions = len(house.replica.machine.sessions.by_id)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coordsvc.protocols.zookeeper import numbers
+from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import pack_frame
 
 GONE = b"\0" * 4 + b"\0" * 4 + b"\0" * 8 + b"\0\0\0\x10" + bytes(16) + b"\0"
@@ -32,6 +32,15 @@ def test_a_client_that_has_seen_the_future_is_sent_elsewhere(house, stranger):
 
 def test_one_that_has_seen_just_as_much_is_welcome(house):
     assert house.guest(zxid=house.replica.applied).session
+
+
+@pytest.mark.parametrize("resumes", [False, True])
+def test_one_that_has_seen_what_is_yet_to_be_applied_is_welcome_behind_it(house, guest, resumes):
+    guest.send(numbers.SET_DATA, records.pack_set_data("/", b"new", -1))
+    had = {"session": guest.session, "password": guest.password} if resumes else {}
+    other = house.guest(zxid=house.decide(), **had)
+    assert other.session
+    assert other.get("/").reader.read_buffer() == b"new"
 
 
 @pytest.mark.parametrize("frame", [b"", b"\0" * 9])

@@ -42,6 +42,15 @@ def test_a_client_that_asks_for_it_reads_and_changes_nothing(cut_off):
     assert guest.talk.closed
 
 
+def test_who_has_seen_what_is_decided_but_not_applied_reads_nothing_older(cut_off):
+    cut_off.leader[0] = "a"
+    cut_off.writer.send(numbers.SET_DATA, records.pack_set_data("/a", b"2", -1))
+    seen = cut_off.decide()
+    cut_off.leader[0] = None
+    assert welcomed(Guest(cut_off), read_only=True, zxid=seen) is None
+    assert welcomed(Guest(cut_off), read_only=True, zxid=seen).read_only, "applied meanwhile"
+
+
 def test_a_session_of_before_goes_on_in_name_and_cannot_be_ended(cut_off):
     guest = Guest(cut_off)
     old = cut_off.writer
