@@ -1,5 +1,6 @@
 """What holds for every test."""
 
+import os
 import signal
 
 from hypothesis import settings
@@ -7,6 +8,11 @@ from hypothesis import settings
 # How long an example takes depends on what else the machine does: each test has its timeout.
 settings.register_profile("by timeout", deadline=None)
 settings.load_profile("by timeout")
+
+# What the developer's shell says to coordsvc is not meant for the nodes and commands of tests: it
+# may name a cluster that is in use, and a node does not start beside a variable it does not know.
+for variable in [name for name in os.environ if name.startswith("COORDSVC_")]:
+    del os.environ[variable]
 
 # A shell that starts the tests in the background has SIGINT ignored, and so would every program
 # that they start: none could be interrupted.

@@ -1,7 +1,7 @@
 """Other services on this machine, brought up and driven by the scripts of a folder of peers.
 
 The folder holds `setup.sh`, `peers_up.sh`, `peers_down.sh`, `probe_ready.py` and, once set up, a
-load generator `goload` that drives each peer with an efficient client. COORDSVC_PEERS names the
+load generator `goload` that drives each peer with an efficient client. PEERS_FOLDER names the
 folder; without it, one called `peers` is looked for beside and above the checkout. What they
 write lies in PEERS_STATE, by default `.state` in that folder.
 """
@@ -25,7 +25,7 @@ from tests.bench import proc
 from tests.bench.driven import STATE_VARIABLE, Driven, PeersError
 from tests.bench.generator import ROOT
 
-FOLDER_VARIABLE: Final = "COORDSVC_PEERS"
+FOLDER_VARIABLE: Final = "PEERS_FOLDER"
 UP_S: Final = 120
 IDLE_TTL_S: Final = 30
 HOLD_S_MAX: Final = 3_600
