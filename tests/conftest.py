@@ -1,5 +1,6 @@
 """What holds for every test."""
 
+import gc
 import os
 import signal
 
@@ -18,3 +19,9 @@ for variable in [name for name in os.environ if name.startswith("COORDSVC_")]:
 # that they start: none could be interrupted.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_collection_finish() -> None:
+    """Spare the collector the thousands of tests, which stay to the end: 0.2 s each time."""
+    gc.collect()
+    gc.freeze()
