@@ -135,6 +135,7 @@ def cost(grow: Callable[[Group, int], None], count: int) -> dict[str, float]:
     return {what: each.count / ASKED for what, each in counted.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("grow", [nodes, children, watches, sessions])
 def test_a_request_costs_the_same_beside_many(grow: Callable[[Group, int], None]) -> None:
     few, many = cost(grow, FEW), cost(grow, MANY)

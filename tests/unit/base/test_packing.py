@@ -16,6 +16,7 @@ class Text(str):
     __slots__ = ()
 
 
+@pytest.mark.slow
 @given(st.recursive(SCALARS, lambda inner: st.lists(inner) | st.lists(inner).map(tuple)))
 def test_any_value_has_the_bytes_that_msgpack_gives_it(value):
     assert pack(value) == msgpack.packb(value)

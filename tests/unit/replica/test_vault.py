@@ -98,6 +98,7 @@ def test_a_snapshot_arrives_in_pieces(files):
     assert vault_on(theirs).latest()[0] == meta_of(machine), "it was durable"
 
 
+@pytest.mark.slow
 def test_a_session_with_more_remembered_answers_than_a_chunk_holds_is_kept_and_sent(
     files, monkeypatch
 ):

@@ -139,6 +139,7 @@ VALUES = st.recursive(
 )  # fmt: skip
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(st.lists(VALUES, max_size=10), st.sampled_from([*ops.MUTATIONS, 99]))
 def test_validate_never_raises(arguments, op):

@@ -96,6 +96,7 @@ VALUES = st.recursive(
 )  # fmt: skip
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), st.integers(0, 70), st.lists(VALUES, max_size=8))))
 def test_random_requests_never_raise(requests):
