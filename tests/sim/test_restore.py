@@ -10,8 +10,10 @@ from tests.sim.world import SECOND
 
 pytestmark = pytest.mark.sim
 
+SEEDS = [*range(1, 4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 9))]
 
-@pytest.mark.parametrize("seed", range(1, 9))
+
+@pytest.mark.parametrize("seed", SEEDS)
 def test_after_a_restore_nothing_that_was_shown_comes_again(seed: int) -> None:
     run = Run(seed, Tuning(nodes=3, learners=0, workloads=("watch", "lock", "claims")))
     with run.small_limits():

@@ -12,7 +12,8 @@ import pytest
 from tests.sim.__main__ import known_seeds, run_seed
 from tests.sim.run import Tuning
 
-FRESH = range(1, 31)  # CI runs two hundred more
+FRESH = [*range(1, 11), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(11, 31))]
+"""CI runs two hundred more."""
 ROOT = Path(__file__).parents[2]
 
 pytestmark = pytest.mark.sim
