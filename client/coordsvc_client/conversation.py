@@ -61,6 +61,9 @@ class State(Enum):
     """The session has expired, or may have: whatever depended on it is to be taken as gone."""
 
 
+_CONNECTED: Final = State.CONNECTED  # Python 3.11 takes five times as long to find it there
+
+
 class Farewell(NamedTuple):
     """Why a connection is of no more use."""
 
@@ -307,7 +310,8 @@ class Conversation:
 
     def _see(self, revision: int) -> None:
         """Show nothing older from now on, whatever showed this."""
-        self.revision = max(self.revision, revision)
+        if revision > self.revision:  # noqa: PLR1730 - a call of max takes five times as long
+            self.revision = revision
 
     def _receive_reply(
         self, serial: int, code: int, revision: int, value: object, now: int
@@ -317,7 +321,8 @@ class Conversation:
             return  # given up meanwhile
         if revision > self.watches.shown and request.op != ops.WATCH:
             self.watches.shown = revision
-        self.revision = max(self.revision, revision)
+        if revision > self.revision:  # noqa: PLR1730 - as in _see
+            self.revision = revision
         if code in PROVING_CODES:
             if request.consistency <= ops.LINEARIZABLE:
                 self.lease.prove(request.sent_at)
@@ -374,7 +379,7 @@ class Conversation:
         self.cluster, self.node = cluster, node
         self.leader, self.leader_address = leader, address
         self._learn_servers(more[1:])
-        self.revision = max(self.revision, revision)
+        self._see(revision)
         if self.lease.proved_at != self._hello_at:
             self._ping(now)
 
@@ -409,7 +414,7 @@ class Conversation:
         self.requests.fail_mutations("the session has ended")
 
     def _update_state(self, now: int) -> None:
-        if self.state is State.CONNECTED and self.welcomed and now < self.lease.end():
+        if self.state is _CONNECTED and self.welcomed and now < self.lease.end():
             return  # nearly always
         if self.session == ops.NO_SESSION or (self.session > 0 and self.lease.holds(now)):
             self._set_state(State.CONNECTED if self.welcomed else State.SUSPENDED)

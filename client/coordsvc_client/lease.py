@@ -44,7 +44,8 @@ class Lease:
 
     def prove(self, sent_at: int) -> None:
         """Note that a request sent at `sent_at` was answered by a cluster that knew the session."""
-        self.proved_at = max(self.proved_at, sent_at)
+        if sent_at > self.proved_at:  # noqa: PLR1730 - a call of max takes five times as long
+            self.proved_at = sent_at
         if sent_at >= self._doubt_from:
             self._doubt_from = -1
 

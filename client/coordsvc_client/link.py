@@ -273,8 +273,8 @@ class Link:
             if self._wire is not None:
                 self._serve_wire(self._wire, now)
         finally:  # whatever a callback of the user's did: the lease goes on to run out
-            due = min(now + conversation.calm_ms, conversation.requests.due)
-            if not now < self._timer_at <= due:
+            at = self._timer_at
+            if at > conversation.requests.due or not now < at <= now + conversation.calm_ms:
                 self._set_timer()
 
     def _serve_wire(self, wire: Wire, now: int) -> None:

@@ -303,6 +303,31 @@ async def test_what_a_callback_asks_leaves_before_the_loop_turns():
 
 
 @virtual
+async def test_a_request_that_is_due_before_the_timer_has_it_set_anew():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        await asyncio.sleep(0.1)
+        cluster.frozen.add("n1")
+        answers = []
+        c.submit(ops.GET, ("/",), lambda code, *_: answers.append(code), timeout_ms=20)
+        await asyncio.sleep(0.025)
+        assert answers == [codes.TIMED_OUT]
+        cluster.frozen.clear()
+
+
+@virtual
+async def test_a_limit_of_silence_that_is_shorter_than_the_timer_holds():
+    cluster = FakeCluster(("n1", "n2"))
+    async with await cluster.connect() as c:
+        c.link.conversation.silence.limit_ms = 100
+        await asyncio.sleep(0.7)
+        cluster.frozen.add("n1")
+        began = asyncio.get_running_loop().time()
+        await c.get("/")
+        assert asyncio.get_running_loop().time() - began == pytest.approx(0.1, abs=0.02)
+
+
+@virtual
 async def test_a_timer_is_not_looked_at_for_each_answer():
     cluster = FakeCluster()
     async with await cluster.connect() as c:
