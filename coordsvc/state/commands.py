@@ -18,7 +18,7 @@ import msgpack
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, Serial, SessionId
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import plain, versions
+from coordsvc.state import versions
 from coordsvc.state.acl import Acl
 from coordsvc.state.arguments import (
     NUMBER_BITS,
@@ -293,9 +293,7 @@ def validate(request: object, version: int = versions.NEWEST) -> tuple[int, str]
         return codes.MALFORMED, _SHAPE
     try:
         serial, _ = parse_serials(request)
-        read_plain = plain.READERS.get(request[0]) if type(request[0]) is int else None
-        if read_plain is None or read_plain(request) is None:
-            parse(request, internal=False, version=version)
+        parse(request, internal=False, version=version)
     except MalformedCommand as fault:
         return fault.code, fault.text
     return (codes.OK, "") if serial else (codes.MALFORMED, "serials start at 1")

@@ -29,6 +29,7 @@ _MIXED_MAX: Final = (1 << _MIXED_BITS) - 1
 _FACTOR: Final = 0x2545F491
 """Odd, so that a difference is never multiplied away, and small enough for the product of it and
 what is mixed to be a machine's number."""
+_FACTOR_CUBED: Final = _FACTOR**3 & _MIXED_MAX
 _SKIPPED: Final = 255  # where an applied entry has its code
 _pack: Final = msgpack.Packer(use_bin_type=True, autoreset=True).pack
 
@@ -106,12 +107,15 @@ class MixedDigest(Digest):
         mixed = (self._mixed * _FACTOR + index + time_ms) & _MIXED_MAX
         mixed = (mixed * _FACTOR + event.kind + (len(path) << 2)) & _MIXED_MAX
         mixed = (mixed * _FACTOR + stat[STAT_VERSION]) & _MIXED_MAX
-        mixed = (mixed * _FACTOR + stat[STAT_CVERSION]) & _MIXED_MAX
-        mixed = (mixed * _FACTOR + stat[STAT_OWNER]) & _MIXED_MAX
+        factor = _FACTOR_CUBED  # to mix in two zeros, as of most nodes, only multiplies twice
+        if stat[STAT_CVERSION] or stat[STAT_OWNER]:
+            mixed = (mixed * _FACTOR + stat[STAT_CVERSION]) & _MIXED_MAX
+            mixed = (mixed * _FACTOR + stat[STAT_OWNER]) & _MIXED_MAX
+            factor = _FACTOR
         if data is None:
-            mixed = mixed * _FACTOR & _MIXED_MAX
+            mixed = mixed * factor & _MIXED_MAX
         else:
-            mixed = (mixed * _FACTOR + len(data) + 1) & _MIXED_MAX
+            mixed = (mixed * factor + len(data) + 1) & _MIXED_MAX
             gathered.append(data if len(data) <= DATA_BYTES_MAX else _checksum(data))
         self._mixed = mixed
         if len(gathered) > GATHERED_MAX:

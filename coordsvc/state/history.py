@@ -74,16 +74,18 @@ class History:
         return events[bisect_right(events, revision, self._first, key=_revision_of) :]
 
     def _drop(self) -> None:
-        events, at = self._events, self._first
+        events, at, size = self._events, self._first, self._bytes
         count_max = limits.HISTORY_EVENTS_MAX - limits.HISTORY_EVENTS_MAX // DROP_SHARE
         bytes_max = limits.HISTORY_BYTES_MAX - limits.HISTORY_BYTES_MAX // DROP_SHARE
-        while len(events) - at > count_max or self._bytes > bytes_max:
+        first_kept = len(events) - count_max
+        oldest = events[at]
+        while at < first_kept or size > bytes_max:
             oldest = events[at]
             events[at] = _GONE
             at += 1
             if oldest.data is not None:
-                self._bytes -= len(oldest.data)
-            self.compacted = oldest.revision
+                size -= len(oldest.data)
+        self._bytes, self.compacted = size, oldest.revision
         if at > limits.HISTORY_EVENTS_MAX // 8:
             del events[:at]
             at = 0

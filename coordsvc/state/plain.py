@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits
+from coordsvc.base.ids import Serial
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import NUMBER_BITS
 
@@ -122,3 +123,15 @@ READERS: Final[dict[object, Callable[[list[object]], object]]] = {
     ops.RELEASE: read_release,
 }
 """The reader for each operation that has one."""
+
+
+def is_plain(op: int, serial: Serial, request: list[object]) -> bool:
+    """Tell whether a request whose serial is at least 1 is plain: it needs no `validate` then."""
+    read, floor = READERS.get(op), request[2]
+    return (
+        read is not None
+        and type(floor) is int
+        and 0 <= floor <= serial
+        and not serial >> NUMBER_BITS
+        and read(request) is not None
+    )

@@ -39,6 +39,7 @@ from coordsvc.state.acl import READ, Who, who_at
 from coordsvc.state.commands import validate
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.foreign import fault_of
+from coordsvc.state.plain import is_plain
 from coordsvc.state.results import Applied
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
@@ -199,7 +200,7 @@ class NativeConversation(Client, Talk):
             self._refuse_for_now(op, serial, "too many requests are waiting")
         elif op in ops.WRITES:
             self._hall.requests[op] += 1
-            self._mutate(serial, request, body)
+            self._mutate(op, serial, request, body)
         elif op in ops.READS:
             self._hall.requests[op] += 1
             self._read(op, serial, request, now)
@@ -217,24 +218,27 @@ class NativeConversation(Client, Talk):
         else:
             self.refused(serial, codes.OVERLOADED, text)
 
-    def _mutate(self, serial: Serial, request: list[object], body: bytes) -> None:
+    def _mutate(self, op: int, serial: Serial, request: list[object], body: bytes) -> None:
+        replica = self._replica
         if not self.session:
             self.refused(serial, codes.SESSION_EXPIRED, "a mutation needs a session")
-        elif serial in self.pending:
+            return
+        if serial in self.pending:
             self.refused(serial, codes.MALFORMED, "that serial is in use")
-        else:
-            version = self._replica.machine.version
-            ordinary = request[0] in ops.MUTATIONS
-            code, text = validate(request, version) if ordinary else fault_of(request, version)
-            full = self._replica.health.room.refusal
+            return
+        if not is_plain(op, serial, request):
+            check = validate if op in ops.MUTATIONS else fault_of
+            code, text = check(request, replica.machine.version)
             if code:
                 self.refused(serial, code, text)
-            elif full and grows(request) and not self._is_copy(serial):
-                self.refused(serial, codes.DISK_FULL, full)
-            else:
-                if self._named:
-                    body = signed(self._who, request, version)
-                self._replica.submit(self, serial, self._prefix + body)
+                return
+        full = replica.health.room.refusal
+        if full and grows(request) and not self._is_copy(serial):
+            self.refused(serial, codes.DISK_FULL, full)
+            return
+        if self._named:
+            body = signed(self._who, request, replica.machine.version)
+        replica.submit(self, serial, self._prefix + body)
 
     def _is_copy(self, serial: Serial) -> bool:
         """Tell whether the state has passed this serial: it changes nothing and has an answer.
@@ -254,9 +258,11 @@ class NativeConversation(Client, Talk):
             if op == ops.UNWATCH:
                 self._unwatch(read)
                 return
-            replica = self._replica
-            at_once = is_served_at_once(consistency, min_revision, replica.machine.revision)
-            if at_once and not replica.health.differs:
+            if (
+                consistency != ops.LINEARIZABLE  # spares the commonest one a call
+                and is_served_at_once(consistency, min_revision, self._replica.machine.revision)
+                and not self._replica.health.differs
+            ):
                 self._answer(read)
                 return
         elif read.asks_the_cluster(consistency, self.session, self._replica.applied):
@@ -339,18 +345,17 @@ class NativeConversation(Client, Talk):
         """Answer a read now."""
         if self._stage == _CLOSED:
             return
-        if isinstance(read, Attach):
-            self._replica.attach(self, read.session, read.password)
-            return
-        if isinstance(read, Arrive):
-            self._take_in(read.hello)
-            return
-        self._reading -= 1
-        if isinstance(read, Watch):
+        if type(read) is Read:
+            self._reading -= 1
+            self._answer(read)
+        elif isinstance(read, Watch):
+            self._reading -= 1
             self._watch(read)
-            return
-        assert isinstance(read, Read)
-        self._answer(read)
+        elif isinstance(read, Attach):
+            self._replica.attach(self, read.session, read.password)
+        else:
+            assert isinstance(read, Arrive)
+            self._take_in(read.hello)
 
     def _answer(self, read: Read) -> None:
         if self.unsent_bytes > limits.OUTBOX_BYTES_MAX:

@@ -19,6 +19,7 @@ GOLDEN = {
     PackedDigest: (581441336, 1944964956),
     MixedDigest: (4294779047336392141, 4000175209212923384),
 }
+GOLDEN_OF_ALL = {PackedDigest: 3958410903, MixedDigest: 4481310371911431647}
 LARGE = bytes(DATA_BYTES_MAX + 1)
 
 
@@ -155,3 +156,11 @@ def test_little_is_held_however_long_nobody_asks(kind, each):
 def test_the_digest_is_the_same_on_every_machine(kind):
     event = applied(events=[Event(1, "/a", 3, STAT, b"x")])
     assert (after(kind, event), after(kind, applied(value=[1, "x"]))) == GOLDEN[kind]
+
+
+@BOTH
+def test_every_kind_of_outcome_counts_as_it_does_in_earlier_programs(kind):
+    digest = kind(7)
+    for index, each in enumerate(OUTCOMES, 1):
+        digest.take(index, 1000, each)
+    assert digest.value == GOLDEN_OF_ALL[kind]

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import plain, versions
-from coordsvc.state.commands import parse, validate
+from coordsvc.state.commands import parse, parse_serials, validate
 
 PLAIN = [
     [ops.CREATE, 5, 3, "/a", b"x", ops.EPHEMERAL, False, True, 0, []],
@@ -21,7 +21,7 @@ PLAIN = [
 
 
 def is_plain(request):
-    return plain.READERS[request[0]](request) is not None
+    return plain.is_plain(request[0], request[1], request)
 
 
 @pytest.mark.parametrize("request_", PLAIN)
@@ -68,10 +68,11 @@ values = st.one_of(
 @given(st.sampled_from(PLAIN), st.data())
 def test_the_parser_takes_whatever_is_plain(request_, data):
     request = [*request_]
-    for place in data.draw(st.lists(st.integers(3, len(request) - 1), max_size=3)):
+    for place in data.draw(st.lists(st.integers(2, len(request) - 1), max_size=3)):
         request[place] = data.draw(values)
     request = msgpack.unpackb(msgpack.packb(request))
     if is_plain(request):
+        parse_serials(request)
         parse(request, internal=False)
 
 

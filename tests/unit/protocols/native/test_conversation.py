@@ -117,6 +117,9 @@ def test_what_is_no_request_ends_the_connection(guest, request_):
         ([ops.EXPIRE_SESSION, 1, 1, 2], codes.UNSUPPORTED),
         ([ops.CREATE, 1, 1], codes.MALFORMED),
         ([ops.PUT, 1, 2, "/a", b"", True, []], codes.MALFORMED),
+        ([ops.PUT, 1, -1, "/a", b"", True, []], codes.MALFORMED),
+        ([ops.PUT, 1, 1.0, "/a", b"", True, []], codes.MALFORMED),
+        ([ops.PUT, 2**63, 1, "/a", b"", True, []], codes.MALFORMED),
         ([ops.PUT, 1, 1, "/a", bytes(limits.DATA_BYTES_MAX + 1), True, []], codes.TOO_LARGE),
         ([ops.CHECK_VERSION, 1, 1, "/a", 0], codes.UNSUPPORTED),
         ([ops.GET, 1, 0, 0], codes.MALFORMED),
@@ -126,7 +129,7 @@ def test_what_is_no_request_ends_the_connection(guest, request_):
 def test_a_bad_request_is_refused_and_never_gets_into_the_log(house, guest, request_, code):
     last = house.replica.raft.last_index
     guest.send(request_)
-    assert [each[:2] for each in guest.hear()] == [[1, code]]
+    assert [each[:2] for each in guest.hear()] == [[request_[1], code]]
     assert house.replica.raft.last_index == last
 
 
@@ -289,6 +292,13 @@ def test_a_server_whose_state_differs_takes_nobody_in(house):
     house.replica.health.differs = True
     assert house.guest().hello()[0][:2] == [ops.GOODBYE, codes.BEHIND]
     assert house.guest().hello(session=ops.NO_SESSION)[0][:2] == [ops.GOODBYE, codes.BEHIND]
+
+
+@pytest.mark.parametrize("consistency", [ops.LINEARIZABLE, ops.SEQUENTIAL, ops.STALE])
+def test_a_server_whose_state_differs_lets_nobody_read_it(house, guest, consistency):
+    house.replica.health.differs = True
+    serial = guest.read(ops.GET, "/", consistency=consistency)
+    assert guest.hear()[0][:2] == [serial, codes.BEHIND]
 
 
 def test_while_a_disk_is_full_only_what_does_not_grow_is_taken(house, guest):
