@@ -36,6 +36,11 @@ class Role(Enum):
     LEADER = "leader"
 
 
+# For what is asked in each turn: Python 3.11 takes five times as long to find them in their class.
+FOLLOWER: Final = Role.FOLLOWER
+LEADER: Final = Role.LEADER
+
+
 @dataclass(frozen=True, slots=True)
 class RaftSettings:
     """How patient a node is. The same on all nodes of a cluster."""
@@ -319,7 +324,7 @@ class Core:
         if self.members.current is not self._shown_membership:
             self._shown_membership = self.members.current
             out.membership_changed = True
-        if not out:
+        if not (out.commit or out.entries or out):  # nearly always one of these, without a call
             return NOTHING
         self.out = Ready()
         return out

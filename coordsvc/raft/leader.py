@@ -22,7 +22,7 @@ from coordsvc.raft.messages import (
     SnapshotOffer,
     TimeoutNow,
 )
-from coordsvc.raft.progress import Flow, Progress
+from coordsvc.raft.progress import PROBE, REPLICATE, SNAPSHOT, Progress
 from coordsvc.raft.quorum import Verdict
 from coordsvc.raft.reads import ReadRounds, whom_to_ask
 from coordsvc.raft.ready import Proposed
@@ -217,7 +217,7 @@ class Leader:
             if progress.rejected(reply.index, agreed):
                 core.logger.debug("raft.back_to", peer=sender, next=progress.next)
             return
-        if progress.flow is Flow.SNAPSHOT and reply.index >= core.log.base_index:
+        if progress.flow is SNAPSHOT and reply.index >= core.log.base_index:
             progress.snapshot_sent(reply.index, ok=True)
         if progress.accepted(reply.index):
             self.maybe_commit(reply.index)
@@ -358,7 +358,7 @@ class Leader:
     def snapshot_sent(self, peer: NodeId, index: Index, *, ok: bool) -> None:
         """Go on with a follower whose snapshot arrived, or failed to."""
         progress = self.followers.get(peer)
-        if progress is not None and progress.flow is Flow.SNAPSHOT:
+        if progress is not None and progress.flow is SNAPSHOT:
             progress.snapshot_sent(index, ok=ok)
 
     # Sending.
@@ -411,7 +411,7 @@ class Leader:
         last, commit = core.log.last_index, core.commit
         for progress in self.followers.values():
             if (
-                progress.next <= last or progress.nudged or progress.flow is Flow.PROBE
+                progress.next <= last or progress.nudged or progress.flow is PROBE
             ) and self._wants_append(progress, last):
                 return False
             if progress.commit_told < commit and self._owes_news(progress):
@@ -427,7 +427,7 @@ class Leader:
         last = core.log.last_index
         untold = False
         for peer, progress in self.followers.items():
-            if (progress.next <= last or progress.nudged or progress.flow is Flow.PROBE) and (
+            if (progress.next <= last or progress.nudged or progress.flow is PROBE) and (
                 self._wants_append(progress, last)
             ):
                 self._send_append(peer, progress, made)
@@ -453,9 +453,9 @@ class Leader:
         return prompt and progress.has_all_sent(core.log.last_index)
 
     def _wants_append(self, progress: Progress, last: Index) -> bool:
-        if progress.flow is Flow.REPLICATE:
+        if progress.flow is REPLICATE:
             return progress.nudged or (progress.next <= last and progress.has_room())
-        return progress.flow is Flow.PROBE and not progress.paused
+        return progress.flow is PROBE and not progress.paused
 
     def _send_append(self, peer: NodeId, progress: Progress, made: dict[Index, _Made]) -> None:
         """Send what follows `progress.next`.

@@ -172,17 +172,14 @@ class Members:
     A membership counts from when it is appended, not from when it is committed (thesis 4.1).
     """
 
-    __slots__ = ("_past", "current", "quorum")
+    __slots__ = ("_past", "current", "index", "quorum")
 
     def __init__(self, index: Index, membership: Membership) -> None:
         self._past: list[tuple[Index, Membership]] = [(index, membership)]
         self.current = membership
-        self.quorum = Quorum(membership)
-
-    @property
-    def index(self) -> Index:
+        self.index = index
         """Where in the log the current membership stands."""
-        return self._past[-1][0]
+        self.quorum = Quorum(membership)
 
     def append(self, index: Index, membership: Membership) -> None:
         """Let `membership`, which stands at `index`, count from now on."""
@@ -193,7 +190,7 @@ class Members:
     def truncate(self, first: Index) -> None:
         """Forget what stood at `first` and after it."""
         if self.index >= first:
-            while self.index >= first:
+            while self._past[-1][0] >= first:
                 self._past.pop()
             self._settle()
 
@@ -220,5 +217,5 @@ class Members:
 
     def _settle(self) -> None:
         assert self._past, "a truncation never reaches the snapshot"
-        self.current = self._past[-1][1]
+        self.index, self.current = self._past[-1]
         self.quorum = Quorum(self.current)

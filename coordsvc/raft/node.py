@@ -13,7 +13,7 @@ from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Chance, Logger
 from coordsvc.raft import membership as rules
 from coordsvc.raft.candidate import Candidate
-from coordsvc.raft.core import Core, RaftSettings, RecoveredRaft, Role
+from coordsvc.raft.core import FOLLOWER, LEADER, Core, RaftSettings, RecoveredRaft, Role
 from coordsvc.raft.follower import Follower
 from coordsvc.raft.leader import Leader
 from coordsvc.raft.membership import Refusal
@@ -70,9 +70,7 @@ class RaftNode:
         self._follower = Follower(core)
         self._leader = Leader(core)
         candidate = Candidate(core, self._follower.from_leader)
-        core.start(
-            {Role.FOLLOWER: self._follower, Role.CANDIDATE: candidate, Role.LEADER: self._leader}
-        )
+        core.start({FOLLOWER: self._follower, Role.CANDIDATE: candidate, LEADER: self._leader})
 
     # What can be seen.
 
@@ -160,7 +158,7 @@ class RaftNode:
     @property
     def handing_over(self) -> bool:
         """Whether this leader is handing over and takes no proposals."""
-        return self._core.role is Role.LEADER and self._leader.handover is not None
+        return self._core.role is LEADER and self._leader.handover is not None
 
     @property
     def passive(self) -> bool:
@@ -194,14 +192,19 @@ class RaftNode:
             for peer, p in self._leader.followers.items()
         }
 
+    def heard_ms(self, peer: NodeId) -> Millis:
+        """Return when this leader last had an answer of a follower; -1 if it is none."""
+        progress = self._leader.followers.get(peer)
+        return -1 if progress is None else progress.heard_ms
+
     def leader_lease_until(self) -> Millis:
         """Return until when reads may be served at `commit` without a round: 0 if never."""
-        return self._leader.lease_until() if self._core.role is Role.LEADER else 0
+        return self._leader.lease_until() if self._core.role is LEADER else 0
 
     def quorum_owes_from(self, now: Millis) -> Millis:
         """Return since when this leader may be one no longer: no quorum answers. -1: one does."""
         self._core.now = now
-        return self._leader.owed_from() if self._core.role is Role.LEADER else -1
+        return self._leader.owed_from() if self._core.role is LEADER else -1
 
     # Messages.
 
@@ -227,7 +230,7 @@ class RaftNode:
         """
         core = self._core
         core.now = now
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             self._leader.part_came(peer)
         elif peer == core.leader and not core.passive:
             self._follower.part_came(peer)
@@ -267,7 +270,7 @@ class RaftNode:
         """
         core = self._core
         core.now = now
-        if core.role is not Role.LEADER or not commands:
+        if core.role is not LEADER or not commands:
             return None
         return self._leader.propose(commands, stamp_ms)
 
@@ -287,7 +290,7 @@ class RaftNode:
         what is known of the members stays.
         """
         self._core.now = now
-        if self._core.role is not Role.LEADER:
+        if self._core.role is not LEADER:
             return Refusal.NOT_LEADER
         return self._leader.propose_membership(voters, learners, infos, stamp_ms)
 
@@ -295,7 +298,7 @@ class RaftNode:
         """Ask for a linearizable read; it comes back in `Ready.reads` or `Ready.reads_failed`."""
         core = self._core
         core.now = now
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             self._leader.read(token)
         else:
             core.out.reads_failed.append(token)
@@ -303,7 +306,7 @@ class RaftNode:
     def transfer_to(self, node: NodeId, now: Millis) -> bool:
         """Hand leadership to a voter; given up after an election timeout. False: impossible."""
         self._core.now = now
-        return self._core.role is Role.LEADER and self._leader.transfer_to(node)
+        return self._core.role is LEADER and self._leader.transfer_to(node)
 
     def hasten(self, peer: NodeId, now: Millis) -> None:
         """Tell this follower of commits at once, for a while: its clients wait for answers."""
@@ -317,7 +320,7 @@ class RaftNode:
         core = self._core
         core.now = now
         core.log.persisted(index, term)
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             self._leader.persisted()
 
     def snapshot_sent(self, peer: NodeId, index: Index, ok: bool, now: Millis) -> None:
@@ -351,16 +354,16 @@ class RaftNode:
         """Note that the connection to `peer` closed."""
         core = self._core
         core.now = now
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             self._leader.link_lost(peer)
-        elif core.role is Role.FOLLOWER:
+        elif core.role is FOLLOWER:
             self._follower.link_lost(peer)
 
     def link_made(self, peer: NodeId, now: Millis) -> None:
         """Note that a connection to `peer` is open."""
         core = self._core
         core.now = now
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             self._leader.link_made(peer)
         else:
             self._follower.link_made()
@@ -375,7 +378,7 @@ class RaftNode:
         """
         core = self._core
         through = min(through, core.log.durable)
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             through = min([through, *(p.match for p in self._leader.followers.values())])
         if through > core.log.base_index:
             core.log.compact(core.log.base_to_keep(through, entries=entries, size=size))
@@ -407,12 +410,12 @@ class RaftNode:
         It costs less than to ask for a Ready. A candidate's deadline moves with what it hears.
         """
         core = self._core
-        if core.role is Role.LEADER:
+        if core.role is LEADER:
             return core.is_quiet and self._leader.is_quiet
-        return core.role is Role.FOLLOWER and core.is_quiet
+        return core.role is FOLLOWER and core.is_quiet
 
     def ready(self) -> Ready:
         """Return everything that came of the inputs since the last call."""
-        if self._core.role is Role.LEADER:
+        if self._core.role is LEADER:
             self._leader.flush()
         return self._core.take_ready()

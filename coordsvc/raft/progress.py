@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 from enum import Enum
+from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis
@@ -20,6 +21,12 @@ class Flow(Enum):
     PROBE = "probe"
     REPLICATE = "replicate"
     SNAPSHOT = "snapshot"
+
+
+# Asked for each message: Python 3.11 takes five times as long to find them in their class.
+PROBE: Final = Flow.PROBE
+REPLICATE: Final = Flow.REPLICATE
+SNAPSHOT: Final = Flow.SNAPSHOT
 
 
 class Progress:
@@ -42,7 +49,7 @@ class Progress:
     )
 
     def __init__(self, next_index: Index, now: Millis) -> None:
-        self.flow = Flow.PROBE
+        self.flow = PROBE
         self.match: Index = 0
         """The last entry known to be on its disk and equal to ours."""
         self.next: Index = next_index
@@ -73,18 +80,18 @@ class Progress:
         If none is known, from where we are: to start at the beginning would have a new leader
         send everything, or a snapshot, to whoever links up a little later.
         """
-        self._enter(Flow.PROBE)
+        self._enter(PROBE)
         if self.match:
             self.next = self.match + 1
 
     def await_snapshot(self) -> None:
         """Send nothing until the snapshot has arrived or failed."""
-        self._enter(Flow.SNAPSHOT)
+        self._enter(SNAPSHOT)
 
     def snapshot_sent(self, index: Index, *, ok: bool) -> None:
         """Go on behind a snapshot that arrived; after one that failed wait to hear of it."""
-        assert self.flow is Flow.SNAPSHOT, self.flow
-        self._enter(Flow.PROBE)
+        assert self.flow is SNAPSHOT, self.flow
+        self._enter(PROBE)
         self.next = max(self.match, index if ok else 0) + 1
         self.paused = not ok
 
@@ -104,16 +111,16 @@ class Progress:
 
     def has_all_sent(self, last: Index) -> bool:
         """Tell whether everything up to `last` has arrived or is on its way."""
-        return self.next > last and self.flow is Flow.REPLICATE
+        return self.next > last and self.flow is REPLICATE
 
     def sent(self, last: Index, size: int, now: Millis) -> None:
         """Note that an append up to `last` with `size` bytes left at `now`."""
         self.sent_ms = now
         self.nudged = False
-        if self.flow is Flow.PROBE:
+        if self.flow is PROBE:
             self.paused = True
             return
-        assert self.flow is Flow.REPLICATE, self.flow
+        assert self.flow is REPLICATE, self.flow
         if last >= self.next:
             self.window.append((last, size))
             self.in_flight_bytes += size
@@ -122,7 +129,7 @@ class Progress:
     def ask_again(self, last: Index) -> None:
         """Doubt the appends on their way: the follower lives, but has not answered for long."""
         self.paused = False
-        self.nudged = self.flow is Flow.REPLICATE and self.match < last
+        self.nudged = self.flow is REPLICATE and self.match < last
 
     def accepted(self, index: Index) -> bool:
         """Note that everything up to `index` is on its disk; tell whether that is news."""
@@ -132,8 +139,8 @@ class Progress:
         news = index > self.match
         if news:
             self.match = index
-        if self.flow is Flow.PROBE and index >= self.match:
-            self._enter(Flow.REPLICATE)
+        if self.flow is PROBE and index >= self.match:
+            self._enter(REPLICATE)
             self.next = self.match + 1
         elif self.next <= self.match:
             self.next = self.match + 1
@@ -145,10 +152,10 @@ class Progress:
         False: the refusal is old and means nothing. A refusal at or below `match` means that
         the follower lost what it had acknowledged; then it is filled again.
         """
-        if self.flow is Flow.REPLICATE and index > self.match:
+        if self.flow is REPLICATE and index > self.match:
             self.probe()
             return True
-        if self.flow is not Flow.PROBE or index != self.next - 1:
+        if self.flow is not PROBE or index != self.next - 1:
             return False
         self.next = max(min(index, agree_at_most + 1), 1)
         self.match = min(self.match, self.next - 1)

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.raft.membership import is_voter
 from coordsvc.raft.messages import Membership
-from coordsvc.raft.progress import Flow, Progress
+from coordsvc.raft.progress import REPLICATE, Progress
 from coordsvc.raft.quorum import Quorum, Verdict
 
 
@@ -25,7 +25,7 @@ def whom_to_ask(
 
     def rank(peer: NodeId) -> tuple[bool, int]:
         progress = followers[peer]
-        return progress.flow is not Flow.REPLICATE, -progress.round
+        return progress.flow is not REPLICATE, -progress.round
 
     for peer in sorted(followers, key=rank):
         if quorum.verdict(votes) is Verdict.WON:

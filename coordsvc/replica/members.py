@@ -95,8 +95,8 @@ class Members:
     """One replica's part in changing the membership."""
 
     __slots__ = (
-        "_catching_up", "_election_ms", "_heard", "_leader", "_log", "_node", "_orders", "_raft",
-        "_seen", "_token", "_waiting", "gate",
+        "_catching_up", "_election_ms", "_heard", "_leader", "_log", "_node", "_noted", "_orders",
+        "_raft", "_seen", "_token", "_waiting", "gate",
     )  # fmt: skip
 
     def __init__(
@@ -120,6 +120,8 @@ class Members:
         self._waiting: dict[int, _Waiting] = {}
         self._seen: tuple[Index, Millis] = (0, 0)
         """The leader's: the membership it saw last, and when it first did."""
+        self._noted: tuple[Membership | None, list[MemberInfo | None]] = (None, [])
+        """The leader's: a membership, and what its members said, in which there was no news."""
         self._token = 0
         self._catching_up = CatchingUp(election_ms)
         self.gate = Gate(own or MemberInfo(node), raft, log)
@@ -321,11 +323,14 @@ class Members:
         membership = raft.membership
         if membership.voters_old or raft.membership_index > raft.commit:
             return
-        news = self._up_to_date()
-        if news != membership:
-            self._propose(Target(news.voters, news.learners, news.infos), now, wall_ms)
-            return
-        ready = self._ready_learner(now)
+        said = [self._lately(name) for name in members_of(membership)]
+        if (membership, said) != self._noted:
+            news = self._up_to_date()
+            if news != membership:
+                self._propose(Target(news.voters, news.learners, news.infos), now, wall_ms)
+                return
+            self._noted = membership, said
+        ready = self._ready_learner(now) if membership.learners else None
         if ready is None:
             return
         try:
@@ -349,8 +354,7 @@ class Members:
 
         The link of one that has just been taken in afresh may be left over from before.
         """
-        view = self._raft.peers().get(name)
-        lives = name == self._node or (view is not None and view.heard_ms > self._seen[1])
+        lives = name == self._node or self._raft.heard_ms(name) > self._seen[1]
         return self._heard.get(name) if lives else None
 
     def _ready_learner(self, now: Millis) -> NodeId | None:

@@ -326,9 +326,10 @@ class Replica:
     def is_quiet(self) -> bool:
         """Whether a turn would do nothing now: what came in was only taken note of."""
         return (
-            self.raft.is_quiet
-            and not (self._effects or self.desk.outgoing or self._proposals.are_ripe())
-            and not (self.reads.unasked or self.reads.are_ripe(self.applied))
+            not (self.desk.outgoing or self.reads.unasked)  # what clients bring, and cheap to see
+            and self.raft.is_quiet
+            and not (self._effects or self._proposals.are_ripe())
+            and not self.reads.are_ripe(self.machine.revision)
             and not (self._log_may_be_long or self.snapshots.compaction.asked)
             and not self._applying.due <= self.decided > self.machine.revision
         )
@@ -396,7 +397,8 @@ class Replica:
             self._effects.send.append((leader, messages.ReadIndexRequest(token, told)))
 
     def _carry_out(self, ready: Ready, now: Millis) -> None:
-        self.snapshots.compaction.logged(self.writes.add(ready, self._effects, now))
+        if ready.entries or ready.send_after_sync or ready.hard_state is not None:
+            self.snapshots.compaction.logged(self.writes.add(ready, self._effects, now))
         self._effects.send += ready.send_now
         if ready.membership_changed:
             self.members.settle(self._effects)

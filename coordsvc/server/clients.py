@@ -334,7 +334,9 @@ class ClientSocket(asyncio.Protocol):
             dirty.pop()  # it has answered already: sent while everything is at hand
             self.flush()
         driver = self._driver
-        if driver.scheduled or self._port.owes or not driver.replica.is_quiet:
+        if driver.scheduled:
+            driver.heard += 1
+        elif not driver.replica.is_quiet or self._port.owes:
             driver.heard += 1
             driver.schedule()
 

@@ -5,6 +5,7 @@ A Prometheus counter costs six times an integer; nothing here does more than add
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from typing import Final
 
 from coordsvc.base.ids import Millis
@@ -26,12 +27,7 @@ class Histogram:
 
     def observe(self, seconds: float) -> None:
         """Count one duration."""
-        bucket = 0
-        for bound in BOUNDS_S:  # nearly always one of the first
-            if seconds <= bound:
-                break
-            bucket += 1
-        self.counts[bucket] += 1
+        self.counts[bisect_left(BOUNDS_S, seconds)] += 1
         self.total_s += seconds
 
     @property

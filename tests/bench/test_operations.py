@@ -72,9 +72,9 @@ def test_answers_of_a_turn_leave_in_one_write(group: Group) -> None:
     assert 0 < group.leader.counts["client writes"] <= BATCHES + 2, group.leader.counts
 
 
-@pytest.mark.parametrize(("outstanding", "most"), [(1, 406), (OUTSTANDING, 55)])
+@pytest.mark.parametrize(("outstanding", "most"), [(1, 375), (OUTSTANDING, 53.5)])
 def test_a_write_takes_few_calls_in_all_of_leader_followers_and_client(
-    outstanding: int, most: int
+    outstanding: int, most: float
 ) -> None:
     group = Group()
     group.begin()
@@ -94,6 +94,20 @@ def test_a_write_takes_few_calls_in_all_of_leader_followers_and_client(
         write(count)
     each = calls.count / count
     assert each <= most, f"{each:.1f} calls for a write"
+
+
+def test_three_replicas_with_nothing_to_do_take_few_calls() -> None:
+    group = Group()
+    group.begin()
+
+    def rest(ms: int) -> None:
+        end = group.now + ms
+        group.until(lambda: group.now >= end, ms=50)
+
+    rest(1_000)
+    with Calls() as calls:
+        rest(5_000)
+    assert calls.count / 5 <= 5_850, f"{calls.count / 5:.0f} calls a second"
 
 
 def lock_and_unlock(group: Group, path: str, done: Done) -> None:
@@ -118,7 +132,7 @@ def create_and_delete(group: Group, path: str, done: Done) -> None:
     mutate(ops.CREATE, (f"{path}-x", VALUE, ops.PERSISTENT, False, False, 0, ()), created)
 
 
-@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 109), (create_and_delete, 115)])
+@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 101), (create_and_delete, 113)])
 def test_a_pair_of_writes_takes_few_calls_in_all(
     pair: Callable[[Group, str, Done], None], most: int
 ) -> None:

@@ -479,7 +479,8 @@ def test_who_is_still_taking_a_large_append_is_not_sent_it_again() -> None:
     node.link_made("n2", LATE)
     assert len(sent(node.ready(), AppendRequest)) == 1
     node.step("n2", HeartbeatReply(node.term, 0), LATE + 500)
-    assert node.peers()["n2"].heard_ms == LATE + 500
+    assert node.peers()["n2"].heard_ms == node.heard_ms("n2") == LATE + 500
+    assert node.heard_ms("a stranger") == -1
     assert not sent(node.ready(), AppendRequest)
     node.step("n2", HeartbeatReply(node.term, 1), LATE + 500)
     assert sent(node.ready(), AppendRequest), "it is through with what came before"

@@ -265,6 +265,15 @@ def test_a_voter_with_an_empty_folder_does_not_vote_and_is_told_the_way_out(thre
     assert not three[lost].raft.passive
 
 
+def test_a_link_left_over_does_not_bring_the_old_folder_back(three):
+    leader, lost = three.leader, three.followers[0]
+    three.hold(lost, leader)  # its machine died in silence
+    outcomes = ask(three, leader, replacement_of(three[leader].raft.membership, lost, None))
+    three.advance(2_000)
+    assert outcomes[0].fault is None
+    assert three[leader].raft.membership.info_of(lost).identity == 0
+
+
 def test_another_takes_the_place_of_a_member_that_is_dead(three):
     leader, dead = three.leader, three.followers[0]
     three.stop(dead)

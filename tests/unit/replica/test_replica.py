@@ -39,6 +39,16 @@ def test_a_client_of_a_follower_reads_its_own_write_there(cluster):
     assert client.told[-1][:2] == ("served", b"mine")
 
 
+def test_a_new_term_is_written_also_where_nothing_is_promised(cluster):
+    follower = cluster.followers[0]
+    term = cluster[follower].raft.term + 1
+    cluster[follower].receive(cluster.leader, Heartbeat(term, 0, 0), cluster.now)
+    cluster.members[follower].turn()
+    cluster.members[follower].crash()
+    cluster.members[follower].boot()
+    assert cluster[follower].raft.term == term
+
+
 def test_what_arrives_in_one_turn_shares_one_write(cluster):
     client = cluster.client(cluster.leader)
     for number in range(10):
