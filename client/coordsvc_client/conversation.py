@@ -225,7 +225,7 @@ class Conversation:
 
     def data_to_send(self, now: int) -> bytes:
         """Return the bytes to send now; requests count as sent at `now`."""
-        if self._may_send and not self.draining:
+        if self.requests.unsent and self._may_send and not self.draining:
             self.requests.fill(self._out, self.revision, now)
         if not self._out:
             return NO_BYTES

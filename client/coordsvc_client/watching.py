@@ -84,7 +84,8 @@ class Watch:
         self.established = True
         self._shown_base = shown
         self.since = max(self.since, revision)
-        self._tell_resync(self.since)
+        if self.resync:
+            self._tell_resync(self.since)
         if self.on_start is not None:
             self.on_start()
 
@@ -94,10 +95,11 @@ class Watch:
         """Deliver one event, unless it was delivered before."""
         if revision <= self.since:
             return
-        self._tell_resync(revision - 1)
+        if self.resync:
+            self._tell_resync(revision - 1)
         if revision != self._partial:
             if self._partial:
-                self.since = max(self.since, revision - 1)
+                self.since = revision - 1
             self._partial = revision
             self._had = self._at = 0
         self._at += 1
@@ -123,9 +125,8 @@ class Watch:
         self.resync = True
 
     def _tell_resync(self, revision: int) -> None:
-        if self.resync:
-            self.resync = False
-            self.deliver(RESYNC, self.path, revision, None, None)
+        self.resync = False
+        self.deliver(RESYNC, self.path, revision, None, None)
 
 
 class WatchTable:

@@ -114,7 +114,7 @@ async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loo
             await asyncio.sleep(0)
     assert tally.complete.is_set()
     each = calls.count / ROUNDS / CONNECTIONS
-    assert each <= 20, f"{each:.1f} calls for an event"
+    assert each <= 18, f"{each:.1f} calls for an event"
     await asyncio.gather(*(client.link.close() for client in clients))
 
 
