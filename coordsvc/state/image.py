@@ -183,7 +183,7 @@ def _arrays(chunks: Iterable[bytes]) -> Iterator[list[object]]:
     for chunk in chunks:
         unpacker.feed(chunk)
         for item in unpacker:
-            yield rows.as_list(item)
+            yield item if type(item) is list else rows.as_list(item)  # which says what is wrong
 
 
 class _Loader:
@@ -209,8 +209,8 @@ class _Loader:
 
     def _take_rows(self, arrays: Iterator[list[object]]) -> None:
         nodes = self._nodes
-        for count, array in enumerate(arrays):
-            tag, *row = array
+        for count, row in enumerate(arrays):
+            tag = row.pop(0)
             if tag == _NODE:
                 path, node = rows.node_from(row)
                 nodes[path] = node

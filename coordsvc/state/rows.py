@@ -45,29 +45,31 @@ def node_row(path: str, node: Znode) -> Row:
 
 def node_from(row: list[object]) -> tuple[str, Znode]:
     """Return the path and the node of a row; rows of version 1 have no ACL."""
-    path, data, czxid, mzxid, pzxid, ctime, mtime, version, aversion, creates, kind, owner, ttl = (
-        row[:NODE_FIELDS_1]
-    )
-    node = Znode(
-        None if data is None else as_bytes(data),
-        as_int(czxid),
-        as_int(ctime),
-        kind=as_int(kind),
-        owner=as_int(owner),
-        ttl_ms=as_int(ttl),
-    )
+    (
+        path, data, czxid, mzxid, pzxid, ctime, mtime,
+        version, aversion, creates, kind, owner, ttl, entries,
+    ) = [*row, None] if len(row) == NODE_FIELDS_1 else row  # fmt: skip
+    # Without a call for each: nearly all rows are nodes, and a start waits for them.
+    if not (
+        type(path) is str
+        and (data is None or type(data) is bytes)
+        and type(czxid) is type(mzxid) is type(pzxid) is int
+        and type(ctime) is type(mtime) is type(ttl) is int
+        and type(version) is type(aversion) is type(creates) is int
+        and type(kind) is type(owner) is int
+    ):
+        raise TypeError("a path, data and numbers were expected")
+    acl = None if entries is None else _acl_from(row, NODE_FIELDS_1)
+    node = Znode(data, czxid, ctime, kind, owner, ttl, acl)
     # Equal numbers stay one object, as they were when the node was made: it halves their cost.
     if mzxid != czxid:
-        node.mzxid = as_int(mzxid)
+        node.mzxid = mzxid
     if pzxid != czxid:
-        node.pzxid = node.mzxid if pzxid == mzxid else as_int(pzxid)
+        node.pzxid = node.mzxid if pzxid == mzxid else pzxid
     if mtime != ctime:
-        node.mtime = as_int(mtime)
-    node.version = as_int(version)
-    node.aversion = as_int(aversion)
-    node.creates = as_int(creates)
-    node.acl = _acl_from(row, NODE_FIELDS_1)
-    return as_str(path), node
+        node.mtime = mtime
+    node.version, node.aversion, node.creates = version, aversion, creates
+    return path, node
 
 
 def session_row(session_id: SessionId, session: Session) -> Row:

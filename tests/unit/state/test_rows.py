@@ -29,6 +29,23 @@ def test_a_node_comes_back_with_its_numbers_shared(numbers):
         assert again.pzxid is again.mzxid
 
 
+@pytest.mark.parametrize("place", range(rows.NODE_FIELDS_1 + 1))
+@pytest.mark.parametrize("wrong", [1.0, True])
+def test_a_node_with_a_field_of_another_type_is_refused(place, wrong):
+    row = through_bytes(rows.node_row("/a", Znode(b"x", 1, 1)))
+    row[place] = wrong
+    with pytest.raises(TypeError):
+        rows.node_from(row)
+
+
+def test_a_node_has_the_fields_of_the_first_version_and_at_most_one_more():
+    row = through_bytes(rows.node_row("/a", Znode(b"x", 1, 1)))
+    assert rows.node_from(row[:-1])[1].stat() == rows.node_from(row)[1].stat()
+    for wrong in (row[:-2], [*row, None]):
+        with pytest.raises(ValueError):
+            rows.node_from(wrong)
+
+
 def test_a_session_comes_back_with_its_replies():
     session = Session(5, password=b"p", timeout_ms=9, client_name="n", address="a", opened_ms=3)
     session.replies.remember((2, 0, 7, ("/a", (1, 2))))
