@@ -21,8 +21,8 @@ from coordsvc.replica.changes import MembersChange
 from coordsvc.replica.cluster_time import ClusterTime
 from coordsvc.replica.codec import EntryEncoder, internal_command
 from coordsvc.replica.compaction import Compaction
-from coordsvc.replica.confirming import Confirmations, Confirmed
-from coordsvc.replica.desk import TOUCH_MS, Answer, Desk
+from coordsvc.replica.confirming import Confirmations
+from coordsvc.replica.desk import Answer, Desk
 from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects, LogReset, ReadSnapshot, Restored, StoreChunk
 from coordsvc.replica.gate import Greeting
@@ -34,6 +34,7 @@ from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
 from coordsvc.replica.proposing import Proposals
 from coordsvc.replica.reads import READ_PATIENCE_MS, ReadQueue, is_served_at_once
+from coordsvc.replica.rounds import Rounds
 from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.telling import Telling
@@ -88,11 +89,10 @@ class Replica:
             node, settings.own, self.raft, election_ms=settings.raft.election_ms, log=log
         )
         self._effects = Effects()
-        self._confirmations = Confirmations(
-            self.raft, self.liveness, lease_reads=settings.lease_reads
-        )
+        confirmations = Confirmations(self.raft, self.liveness, lease_reads=settings.lease_reads)
+        self._rounds = Rounds(node, self.reads, confirmations, self.desk, self._applying)
         self._regime: tuple[NodeId | None, Term] = (None, recovered.raft.hard_state.term)
-        self._leader_known_at = self._housekeeping_at = self._touch_at = now
+        self._leader_known_at = self._housekeeping_at = now
         self.cluster_time = ClusterTime(now)
         self._wall_ms: Millis = 0
         self._lacking = False  # a follower lacks more than one message carries: the next turn's
@@ -206,9 +206,9 @@ class Replica:
                 self._on_forward(peer, message, now)
             case messages.ReadIndexRequest():
                 if self.leading:
-                    self._on_confirmed(self._confirmations.ask_for(peer, message, now), now)
+                    self._rounds.on_request(peer, message, now, self._effects)
             case messages.ReadIndexReply():
-                self._serve_confirmed(message, now)
+                self._rounds.on_reply(message, now)
             case messages.SnapshotChunk():
                 self.snapshots.on_chunk(peer, message, self._effects)
             case messages.SnapshotAck():
@@ -382,19 +382,10 @@ class Replica:
         elif self.desk.outgoing:
             self.reads.told(now, self._proposals.forward(leader, self._effects))
         if self.reads.unasked:
-            self._pass_on_reads(leader, now)
+            self._rounds.begin(leader, now, self._effects)
 
     def _cluster_ms(self, now: Millis) -> Millis:
         return self.cluster_time.read(now, self._wall_ms, self.machine.time_ms, self.leading)
-
-    def _pass_on_reads(self, leader: NodeId, now: Millis) -> None:
-        if leader == self.node:
-            token, _ = self.reads.ask(now)
-            self._on_confirmed(self._confirmations.ask_for_us(self.node, token, now), now)
-        else:
-            token, told = self.reads.ask(now, self.desk.take_touched())
-            told = list(dict.fromkeys(told))
-            self._effects.send.append((leader, messages.ReadIndexRequest(token, told)))
 
     def _carry_out(self, ready: Ready, now: Millis) -> None:
         if ready.entries or ready.send_after_sync or ready.hard_state is not None:
@@ -405,9 +396,9 @@ class Replica:
             self.desk.tell_who_leads(self.raft.leader, self.raft.term)
         self.decided = max(self.decided, ready.commit)
         for token, index in ready.reads:
-            self._on_confirmed(self._confirmations.confirmed(token, index), now)
+            self._rounds.confirmed(token, index, now, self._effects)
         for token in ready.reads_failed:
-            self._confirmations.failed(token)
+            self._rounds.failed(token)
         for peer in ready.snapshot_to if not self.health.differs else ():
             self.snapshots.send_to(peer, now, self._effects)
 
@@ -420,24 +411,6 @@ class Replica:
         if message.commands:
             self._proposals.queue(message.commands)
             self.raft.hasten(peer, now)
-
-    def _on_confirmed(self, confirmed: Confirmed | None, now: Millis) -> None:
-        """Serve a round that is confirmed, or pass the word on to the follower that asked."""
-        if confirmed is None:
-            return  # a quorum is being asked
-        asker, reply = confirmed
-        if asker == self.node:
-            self._serve_confirmed(reply, now)
-        else:
-            self._effects.send.append((asker, reply))
-
-    def _serve_confirmed(self, reply: messages.ReadIndexReply, now: Millis) -> None:
-        """A round of reads is confirmed; sessions that lapsed must not take it as a lease."""
-        self._applying.due = 0
-        for client, serial, _read in self.reads.confirmed(
-            reply.token, reply.index, lapsed=reply.lapsed, give_up=now + READ_PATIENCE_MS
-        ):
-            client.read_refused(serial, codes.OVERLOADED, "the session was not heard from in time")
 
     def _follow_leadership(self, now: Millis) -> None:
         """Find out about a new leader, before anything is passed on to it.
@@ -489,9 +462,7 @@ class Replica:
             self._proposals.queue(self.health.upgrade.due(self.machine))
             self.snapshots.stop_stalled(now)
         elif self.raft.leader is not None:
-            if now >= self._touch_at and (self.desk.touched or self.reads.doubt_from >= 0):
-                self._touch_at = now + TOUCH_MS
-                self._pass_on_reads(self.raft.leader, now)
+            self._rounds.keep_in_touch(self.raft.leader, now, self._effects)
         elif now - self._leader_known_at > self.settings.raft.election_ms:
             why = self.members.gate.standing or "no leader is known here"
             self.desk.send_away(codes.NO_QUORUM, why)

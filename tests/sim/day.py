@@ -82,7 +82,7 @@ def look_into(server: SimServer) -> Sample:
     sample.add("pending", replica.desk.pending_count(), 4 * CLIENTS_MAX)
     sample.add("pending bytes", replica.desk.pending_bytes, 64 * limits.KIB)
     sample.add("sessions to tell of", len(replica.desk.touched), 2 * CLIENTS_MAX)
-    sample.add("rounds of reads", len(replica._confirmations._asked), 64)
+    sample.add("rounds of reads", len(replica._rounds._confirmations._asked), 64)
     sample.add("clocks of sessions", len(replica.liveness._heap), 4 * CLIENTS_MAX)
     return sample
 

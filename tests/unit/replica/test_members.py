@@ -274,6 +274,23 @@ def test_a_link_left_over_does_not_bring_the_old_folder_back(three):
     assert three[leader].raft.membership.info_of(lost).identity == 0
 
 
+def test_a_wrong_address_is_put_right_though_no_member_says_anything_new(three):
+    leader = three.leader
+    change(three, leader, add=(newcomer("d"),))
+    three.join("d")
+    three.advance(3_000)
+    for follower in {*"abc"} - {leader}:
+        three.hold(follower, leader)  # so that all are heard again by the time it is committed
+    wrong = replace(newcomer("d"), identity=4, client="wrong:1")
+    ask(three, leader, MembersChange(add=(wrong,), remove=("d",)))
+    three.advance(200)
+    assert three[leader].raft.membership.info_of("d").client == "wrong:1"
+    for follower in {*"abc"} - {leader}:
+        three.release(follower, leader)
+    three.advance(1_000)
+    assert three[leader].raft.membership.info_of("d").client == "d:2181"
+
+
 def test_another_takes_the_place_of_a_member_that_is_dead(three):
     leader, dead = three.leader, three.followers[0]
     three.stop(dead)
