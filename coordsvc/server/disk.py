@@ -78,6 +78,12 @@ class LogWriter:
         if self.busy_since is None:
             self._next()
 
+    def abandon(self) -> None:
+        """Begin nothing more, and wait for room no longer: the process ends when the thread has."""
+        self._broken = True
+        self._stop.set()
+        self._end()
+
     async def close(self) -> None:
         """Finish what is queued and close the log."""
         self._stop.set()
@@ -235,6 +241,5 @@ class LogWriter:
     def _fail(self, error: Exception) -> None:
         if self._broken:
             return  # a batch and the next segment's piece may fail both; the first says why
-        self._broken = True
-        self._end()
+        self.abandon()
         self._failed(error if isinstance(error, CoordsvcError) else Fatal(repr(error)))

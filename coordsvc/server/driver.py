@@ -223,6 +223,7 @@ class Driver:
     def fail(self, error: Exception) -> None:
         """Nothing that was promised may be built on what is left: stop at once."""
         self.stopped = True
+        self._disk.abandon()
         fatal = error if isinstance(error, CoordsvcError) else Fatal(repr(error))
         self._log.error("this replica stops", reason=str(fatal), exc_info=error)
         self._on_fatal(fatal)

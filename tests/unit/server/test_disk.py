@@ -203,6 +203,19 @@ async def test_stopping_ends_the_wait_for_room(sim, monkeypatch):
     assert isinstance(sim.errors[0], Fatal)
 
 
+async def test_a_log_that_is_abandoned_waits_for_room_no_longer(sim):
+    sim.files.capacity = sim.files.capacity - sim.files.free_bytes()
+    sim.log.put([write(index, bytes(3_000)) for index in range(1, 9)])
+    await asyncio.sleep(0.01)
+    sim.log.abandon()
+    try:
+        await sim.until(sim.log._pool.submit(int).done)  # the thread is free, and can be joined
+        await asyncio.sleep(0.01)
+        assert (sim.written, sim.errors) == (0, [])
+    finally:
+        await sim.log.close()
+
+
 async def test_a_full_disk_does_not_delay_what_the_present_segment_has_room_for(sim):
     sim.files.capacity = sim.files.capacity - sim.files.free_bytes()
     loop = asyncio.get_running_loop()

@@ -260,6 +260,13 @@ async def test_a_turn_that_breaks_off_stops_the_node(stand, error):
     assert stand.replica.turns == turns, "nothing is built on what is left"
 
 
+async def test_a_node_that_has_stopped_begins_nothing_more_on_its_log(stand):
+    """Its thread might wait for room there, and the process for the thread."""
+    stand.driver.fail(RuntimeError("the end"))
+    stand.driver._disk.put([Write(b"state", 0, 0, b"")])
+    assert stand.driver.log_busy_s == 0
+
+
 async def test_a_node_that_has_stopped_answers_no_peer_either(stand):
     sent = []
 
