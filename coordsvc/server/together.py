@@ -28,7 +28,12 @@ class Together:
 
     def add(self, transport: asyncio.Transport, descriptor: int, data: bytes) -> None:
         """Send `data` to a connection with no TLS on it, whose socket is `descriptor`."""
-        if self._kernel is None or len(data) > PIECE_BYTES_MAX or transport.get_write_buffer_size():
+        if (
+            self._kernel is None
+            or len(data) > PIECE_BYTES_MAX
+            or transport.get_write_buffer_size()
+            or transport.is_closing()  # it drops what it is given: nothing may follow a gap
+        ):
             transport.write(data)  # in its turn
             return
         self._transports.append(transport)

@@ -21,11 +21,15 @@ class FakeKernel:
 
 
 class FakeTransport:
-    def __init__(self, unsent=0):
+    def __init__(self, unsent=0, *, closing=False):
+        self.closing = closing
         self.unsent, self.written, self.aborted = unsent, [], False
 
     def get_write_buffer_size(self):
         return self.unsent
+
+    def is_closing(self):
+        return self.closing
 
     def write(self, data):
         self.written.append(data)
@@ -67,6 +71,14 @@ def test_nothing_overtakes_what_a_transport_still_holds():
     assert kernel.calls == []
     assert behind.written == [b"later"]
     assert large.written == [bytes(PIECE_BYTES_MAX + 1)]
+
+
+def test_nothing_is_sent_past_a_transport_that_has_begun_to_drop_what_it_is_given():
+    kernel = FakeKernel()
+    together = Together(kernel)
+    together.add(FakeTransport(closing=True), 7, b"behind a gap")
+    together.leave()
+    assert kernel.calls == []
 
 
 def test_what_did_not_leave_is_left_to_the_transport():
