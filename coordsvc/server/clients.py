@@ -22,6 +22,7 @@ from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.descriptors import left_for_clients
 from coordsvc.server.driver import Driver, monotonic_ms
+from coordsvc.server.intake import AT_ONCE_BYTES, Intake
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
@@ -67,6 +68,7 @@ class ClientPort:
         """Those that have yet to agree on a key, and where they come from."""
         self.agreeing: set[asyncio.Task[None]] = set()
         self._loop = asyncio.get_running_loop()
+        self.intake = Intake(monotonic_ms)
         self.each_turn: Callable[[], None] = lambda: None
         """What is to be done before answers are sent."""
         self.connections_max = min(CONNECTIONS_MAX, left_for_clients())
@@ -170,6 +172,8 @@ class ClientPort:
         if others or told:
             for conversation in (*others, *told):
                 conversation.go_on()
+            if not self.driver.replica.is_quiet:  # a write that was held has gone on
+                self.driver.schedule()
         if self.zookeeper.dirty or self.zookeeper.surveys:
             self.driver.schedule()
 
@@ -267,8 +271,8 @@ class ClientSocket(asyncio.Protocol):
     """One connection."""
 
     __slots__ = (
-        "_address", "_conversation", "_counters", "_descriptor", "_driver", "_first", "_hall",
-        "_host", "_port", "_resting", "_since", "_transport", "secure",
+        "_address", "_backed_up", "_conversation", "_counters", "_descriptor", "_driver", "_first",
+        "_hall", "_held", "_host", "_port", "_resting", "_since", "_transport", "secure",
     )  # fmt: skip
 
     def __init__(self, port: ClientPort, *, secure: bool = False) -> None:
@@ -287,6 +291,10 @@ class ClientSocket(asyncio.Protocol):
         self._first = b""  # what came before the language was told
         self._resting = False
         """Whether nothing is read because the conversation has enough to do."""
+        self._backed_up = False
+        """… because its answers are not taken."""
+        self._held = False
+        """… because the intake holds what was read last."""
         self._since = monotonic_ms()
         """When it was opened, or its conversation was found to be over."""
 
@@ -312,8 +320,14 @@ class ClientSocket(asyncio.Protocol):
         port.sockets[self] = None
         self._counters.client_connections += 1
 
-    def data_received(self, data: bytes) -> None:
-        """Hand bytes to the conversation; answers leave at once, or at the end of the turn."""
+    def data_received(self, data: bytes, is_portion: bool = False) -> None:
+        """Hand bytes to the conversation; answers leave at once, or at the end of the turn.
+
+        Many bytes go to the intake first, which brings them back in portions.
+        """
+        if (self._held or len(data) > AT_ONCE_BYTES) and not is_portion:
+            self._port.intake.offer(self, data)
+            return
         self._counters.bytes_in += len(data)
         conversation = self._conversation
         if conversation is None:
@@ -347,6 +361,8 @@ class ClientSocket(asyncio.Protocol):
         if language is None or transport is None or self not in port.sockets:
             return None
         if language == WORD:
+            if transport.is_closing():  # it is answered: this is the next portion behind it
+                return None
             text = port.words(first[:WORD_BYTES].decode())
             if text is not None:
                 self._counters.bytes_out += len(text)
@@ -369,13 +385,28 @@ class ClientSocket(asyncio.Protocol):
 
     def _rest(self, conversation: Conversation) -> None:
         """Read nothing more until the conversation has room again."""
-        if self._transport is not None and not self._resting and not conversation.closed:
+        if not self._resting and not conversation.closed:
             self._resting = True
-            self._transport.pause_reading()
+            self._read_or_not()
+
+    def hold(self, is_so: bool) -> None:
+        """The intake holds bytes of this connection, or no longer."""
+        self._held = is_so
+        self._read_or_not()
+
+    def _read_or_not(self) -> None:
+        transport = self._transport
+        if transport is None or transport.is_closing():
+            return
+        if self._resting or self._backed_up or self._held:
+            transport.pause_reading()
+        else:
+            transport.resume_reading()
 
     def connection_lost(self, _exc: Exception | None) -> None:
         """End the conversation. Right after this the socket is closed, and its number reused."""
         self._descriptor = -1
+        self._port.intake.forget(self)
         if self._port.sockets.pop(self, self) is None:
             self._counters.client_connections -= 1
             self._port.dismiss(self._host)
@@ -393,15 +424,15 @@ class ClientSocket(asyncio.Protocol):
             conversation.congested(True)
             # ZooKeeper's clients send signs of life while they read. Those count when they come,
             # and what comes with them is held.
-            if not self._resting and not isinstance(conversation, ZooKeeperConversation):
-                self._transport.pause_reading()
+            self._backed_up = not isinstance(conversation, ZooKeeperConversation)
+            self._read_or_not()
 
     def resume_writing(self) -> None:
         """The client reads again."""
         if self._conversation is not None and self._transport is not None:
             self._conversation.congested(False)
-            if not self._resting:
-                self._transport.resume_reading()
+            self._backed_up = False
+            self._read_or_not()
             self._driver.schedule()
 
     def flush(self, together: Together | None = None) -> None:
@@ -421,7 +452,7 @@ class ClientSocket(asyncio.Protocol):
             transport.close()
         elif self._resting and not conversation.clogged:
             self._resting = False
-            transport.resume_reading()
+            self._read_or_not()
 
     def end_if_idle(self, now: Millis) -> None:
         """Cut the connection if its client has been silent for longer than it may be."""

@@ -363,43 +363,14 @@ async def test_a_silent_client_is_cut_off(port, monkeypatch):
     writer.close()
 
 
-async def test_nothing_is_read_while_the_conversation_has_enough_to_do(port):
-    reader, writer = await dial(port)
-    writer.write(b"X")
-    async with asyncio.timeout(5):
-        await reader.readexactly(1)
-    (talk,) = EchoTalk.made
-    talk.clogged = True
-    writer.write(b"one")
-    async with asyncio.timeout(5):
-        await reader.readexactly(3)
-    writer.write(b"two")
-    await asyncio.sleep(0.02)
-    assert port.driver.counters.bytes_in == 4
-    talk.clogged = False
-    talk.out = b"!"
-    port.hall.dirty.append(talk)
+@pytest.mark.parametrize("is_quiet", [True, False])
+async def test_a_write_that_goes_on_when_answers_have_left_gets_a_turn(port, is_quiet):
+    turns = []
+    port.driver.schedule = lambda: turns.append(None)
+    port.driver.replica.is_quiet = is_quiet
+    port.zookeeper.dirty.append(ZooKeeperTalk(port.zookeeper, ""))
     port.flush()
-    async with asyncio.timeout(5):
-        assert await reader.readexactly(4) == b"!two"
-    writer.close()
-
-
-@pytest.mark.parametrize(("greeting", "heard"), [(b"X", 1), (bytes(5), 9)])
-async def test_a_zookeeper_client_that_reads_slowly_is_heard(port, greeting, heard):
-    reader, writer = await dial(port)
-    writer.write(greeting)
-    async with asyncio.timeout(5):
-        await reader.readexactly(len(greeting))
-    (socket,) = port.sockets
-    socket.pause_writing()
-    writer.write(b"ping")
-    await asyncio.sleep(0.02)
-    assert port.driver.counters.bytes_in == heard
-    socket.resume_writing()
-    async with asyncio.timeout(5):
-        assert await reader.readexactly(4) == b"ping"
-    writer.close()
+    assert bool(turns) is not is_quiet
 
 
 async def test_an_answer_that_is_there_at_once_does_not_wait_for_the_turn(port):

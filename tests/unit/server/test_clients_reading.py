@@ -1,0 +1,108 @@
+"""When a connection is read, and how much of it at a time."""
+
+import asyncio
+
+import pytest
+
+from coordsvc.server import intake
+from tests.unit.server import test_clients
+from tests.unit.server.test_clients import EchoTalk, begin, dial
+
+port = test_clients.port
+
+
+async def test_nothing_is_read_while_the_conversation_has_enough_to_do(port):
+    reader, writer = await dial(port)
+    writer.write(b"X")
+    async with asyncio.timeout(5):
+        await reader.readexactly(1)
+    (talk,) = EchoTalk.made
+    talk.clogged = True
+    writer.write(b"one")
+    async with asyncio.timeout(5):
+        await reader.readexactly(3)
+    writer.write(b"two")
+    await asyncio.sleep(0.02)
+    assert port.driver.counters.bytes_in == 4
+    talk.clogged = False
+    talk.out = b"!"
+    port.hall.dirty.append(talk)
+    port.flush()
+    async with asyncio.timeout(5):
+        assert await reader.readexactly(4) == b"!two"
+    writer.close()
+
+
+async def test_who_takes_no_answers_is_not_read_because_its_conversation_has_room_again(port):
+    reader, writer = await begin(port)
+    (talk,), (socket,) = EchoTalk.made, port.sockets
+    talk.clogged = True
+    socket.data_received(b"one")
+    talk.clogged = False
+    socket.pause_writing()
+    socket.flush()
+    assert not socket._transport.is_reading()
+    socket.resume_writing()
+    writer.write(b"two")
+    async with asyncio.timeout(5):
+        assert await reader.readexactly(6) == b"onetwo"
+    writer.close()
+
+
+async def test_much_at_once_is_taken_over_several_rounds_of_the_loop_in_its_order(
+    port, monkeypatch
+):
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    reader, writer = await begin(port)
+    (socket,) = port.sockets
+    much = b"".join(b"%8d" % number for number in range(intake.PORTION_BYTES // 2))
+    socket.data_received(much)
+    socket.data_received(b"late")  # as TLS may
+    assert port.driver.counters.bytes_in == 1 + intake.PORTION_BYTES
+    assert not socket._transport.is_reading()
+    writer.write(b"last")
+    async with asyncio.timeout(5):
+        assert await reader.readexactly(len(much) + 8) == much + b"latelast"
+    writer.close()
+
+
+async def test_what_is_held_of_a_connection_goes_with_it(port, monkeypatch):
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    _, writer = await begin(port)
+    (socket,) = port.sockets
+    socket.data_received(b"X" * 3 * intake.PORTION_BYTES)
+    socket.connection_lost(None)
+    await asyncio.sleep(0.01)
+    assert port.driver.counters.bytes_in == 1 + intake.PORTION_BYTES
+    socket.close()
+    writer.close()
+
+
+async def test_a_word_is_answered_once_whatever_comes_behind_it(port):
+    asked = []
+    port.words = lambda word: asked.append(word) or b"imok"
+    _, writer = await dial(port)
+    async with asyncio.timeout(5):
+        while not port.sockets:
+            await asyncio.sleep(0.002)
+    (socket,) = port.sockets
+    socket.data_received(b"ruok" * intake.PORTION_BYTES)
+    assert asked == ["ruok"]
+    writer.close()
+
+
+@pytest.mark.parametrize(("greeting", "heard"), [(b"X", 1), (bytes(5), 9)])
+async def test_a_zookeeper_client_that_reads_slowly_is_heard(port, greeting, heard):
+    reader, writer = await dial(port)
+    writer.write(greeting)
+    async with asyncio.timeout(5):
+        await reader.readexactly(len(greeting))
+    (socket,) = port.sockets
+    socket.pause_writing()
+    writer.write(b"ping")
+    await asyncio.sleep(0.02)
+    assert port.driver.counters.bytes_in == heard
+    socket.resume_writing()
+    async with asyncio.timeout(5):
+        assert await reader.readexactly(4) == b"ping"
+    writer.close()

@@ -1,0 +1,107 @@
+"""Portions, by a clock that moves only when one is taken."""
+
+import asyncio
+
+import pytest
+
+from coordsvc.server.intake import PORTION_BYTES, SHARE_MS, Intake
+
+
+class Stand:
+    def __init__(self):
+        self.now = 0
+        self.order = ""
+        self.intake = Intake(lambda: self.now)
+
+
+class Source:
+    """Takes `cost_ms` for each portion."""
+
+    def __init__(self, stand, name, cost_ms=SHARE_MS):
+        self.stand, self.name, self.cost_ms = stand, name, cost_ms
+        self.taken, self.held, self.closed = b"", False, False
+
+    def send(self, data):
+        self.stand.intake.offer(self, data)
+
+    def data_received(self, data, is_portion):
+        assert is_portion
+        assert 0 < len(data) <= PORTION_BYTES
+        if data.startswith(b"wrong"):
+            raise RuntimeError(self.name)
+        self.taken += data
+        self.stand.now += self.cost_ms
+        self.stand.order += self.name
+
+    def hold(self, is_so):
+        self.held = is_so
+
+    def close(self):
+        self.closed = True
+
+
+@pytest.fixture
+async def stand():
+    return Stand()
+
+
+def portions(*beginnings):
+    return b"".join(each.ljust(PORTION_BYTES) for each in beginnings)
+
+
+async def rounds(count):
+    for _ in range(count):
+        await asyncio.sleep(0)
+
+
+async def test_what_costs_little_is_taken_at_once(stand):
+    source, data = Source(stand, "a", cost_ms=1), portions(b"1", b"2", b"3") + b"rest"
+    source.send(data)
+    assert (source.taken, source.held) == (data, False)
+
+
+async def test_each_round_of_the_loop_has_its_share_and_all_comes_in_order(stand):
+    source = Source(stand, "a")
+    source.send(portions(b"1", b"2", b"3"))
+    source.send(b"what came although it is held")
+    for taken in range(1, 4):
+        assert (len(stand.order), source.held) == (taken, True)
+        await rounds(1)
+    assert source.taken == portions(b"1", b"2", b"3") + b"what came although it is held"
+    assert not source.held
+
+
+async def test_the_share_is_one_for_all_and_they_take_turns(stand):
+    for name in "ab":
+        Source(stand, name).send(portions(b"1", b"2", b"3"))
+    assert stand.order == "a"
+    await rounds(6)
+    assert stand.order == "aababb"
+
+
+async def test_time_that_passed_in_quiet_takes_nothing_from_the_next_share(stand):
+    source = Source(stand, "a")
+    source.send(b"one")
+    await rounds(1)
+    stand.now += 1_000
+    source.send(b"two")
+    assert source.taken == b"onetwo"
+
+
+async def test_nothing_comes_to_a_connection_that_is_gone(stand):
+    source = Source(stand, "a")
+    source.send(portions(b"1", b"2"))
+    stand.intake.forget(source)
+    await rounds(2)
+    assert source.taken == portions(b"1")
+
+
+async def test_an_error_ends_its_connection_and_the_others_go_on(stand):
+    errors = []
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, said: errors.append(said))
+    broken, other = Source(stand, "a"), Source(stand, "b")
+    broken.send(portions(b"1", b"wrong", b"3"))
+    other.send(b"well")
+    await rounds(4)
+    assert (broken.taken, broken.closed, len(errors)) == (portions(b"1"), True, 1)
+    assert (other.taken, other.held) == (b"well", False)
