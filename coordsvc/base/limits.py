@@ -16,6 +16,7 @@ DATA_BYTES_MAX: Final = 1 * MIB  # of one node: small files, not a blob store
 PATH_BYTES_MAX: Final = 4 * KIB
 PATH_DEPTH_MAX: Final = 128  # recursion and events cost per level
 FRAME_BYTES_MAX: Final = 4 * MIB  # of one client frame: a full transaction
+FRAME_VALUES_MAX: Final = 131_072  # in one native request: the largest transaction has 119,000
 TXN_OPS_MAX: Final = 1024
 MULTI_OPS_MAX: Final = 32_768  # of a ZooKeeper multi, which its frame bounds to about as many
 GUARDS_MAX: Final = 16

@@ -65,7 +65,7 @@ def decode(body: bytes) -> object:
     try:
         return _unpack(body, object_pairs_hook=_no_maps, ext_hook=_no_extensions)
     except (ValueError, msgpack.UnpackException, RecursionError) as error:
-        raise FrameError(f"not a MessagePack value: {error}") from error
+        raise FrameError(f"cannot be decoded: {error}") from error
 
 
 def _no_maps(_pairs: object) -> object:

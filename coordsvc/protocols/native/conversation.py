@@ -14,6 +14,7 @@ from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
 from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.protocols.identity import with_super
+from coordsvc.protocols.native.decoding import UNCOUNTED_BYTES, decode_counted, refusal_of
 from coordsvc.protocols.native.greeting import Hello, HelloError, read_hello
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.protocols.native.reads import (
@@ -131,7 +132,7 @@ class NativeConversation(Client, Talk):
 
     def _before_open(self, bodies: list[bytes], now: Millis) -> None:
         if bodies and self._stage == _GREETING:
-            self._greet(read_hello(decode(bodies.pop(0))), now)
+            self._greet(read_hello(decode_counted(bodies.pop(0))), now)
         if self._stage == _OPEN:  # a connection without a session is open at once
             for body in bodies:
                 self._request(body, now)
@@ -190,7 +191,11 @@ class NativeConversation(Client, Talk):
     def _request(self, body: bytes, now: Millis) -> None:
         if self._stage == _CLOSED:
             return  # what came behind a request that ended the connection: order must hold
-        request = decode(body)
+        try:
+            request = decode(body) if len(body) <= UNCOUNTED_BYTES else decode_counted(body)
+        except FrameError as error:
+            self.refused(*refusal_of(body, error))
+            return
         if type(request) is not list or len(request) < 3 or type(request[0]) is not int:
             raise FrameError("a request is an array [op, serial, ...]")
         op, serial = request[0], request[1]
@@ -287,28 +292,12 @@ class NativeConversation(Client, Talk):
         self._stage = _OPEN
         self.session = session
         self._prefix = command_prefix(session)
-        replica, hall = self._replica, self._hall
-        leader = replica.raft.leader or ""
-        self._send(
-            [
-                ops.WELCOME,
-                session,
-                password,
-                timeout_ms,
-                replica.applied,
-                replica.node,
-                leader,
-                hall.address_of(leader) if leader else "",
-                hall.cluster,
-                list(hall.formerly()),
-                hall.servers(),
-            ]
-        )
+        self._send(self._hall.welcome(session, password, timeout_ms))
         waiting, self._waiting, self._waiting_bytes = self._waiting, [], 0
         self.clogged = False
         try:
             for body in waiting:
-                self._request(body, replica.now)
+                self._request(body, self._replica.now)
         except FrameError as error:  # the replica that called must not pay for it
             self.rejected(codes.BAD_FRAME, str(error))
 
@@ -358,7 +347,8 @@ class NativeConversation(Client, Talk):
             self._take_in(read.hello)
 
     def _answer(self, read: Read) -> None:
-        if self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
+        is_behind = self._congested and read.op != ops.PING  # which is small, and proves a lease
+        if is_behind or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
             self.refused(read.serial, codes.OVERLOADED, "too much is waiting to be sent")
         elif read.op in _LISTINGS:
             self._list(read)
@@ -420,10 +410,7 @@ class NativeConversation(Client, Talk):
     def leader_changed(self, leader: NodeId | None, term: Term) -> None:
         """Pass on who leads, and who the members are."""
         if self._stage == _OPEN:
-            name = leader or ""
-            hall = self._hall
-            address = hall.address_of(name) if name else ""
-            self._send([ops.LEADER, name, address, term, hall.servers()])
+            self._send(self._hall.news_of(leader, term))
 
     # ------------------------------------------------------------------ watches
 

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from coordsvc.base.ids import Millis, NodeId
+from coordsvc.base.ids import Millis, NodeId, SessionId, Term
 from coordsvc.base.values import Value
 from coordsvc.protocols.native.events import EventEncoder
 from coordsvc.protocols.talk import Talk
@@ -14,6 +14,7 @@ from coordsvc.replica.codec import Names
 from coordsvc.replica.replica import Replica
 from coordsvc.state.queries import Pages
 from coordsvc.watch.missed import Missed
+from coordsvc_client.wire import ops
 
 
 @dataclass(slots=True)
@@ -54,6 +55,29 @@ class Hall:
         """Return the session timeout of a client that wants this one; 0: whatever is usual."""
         wanted_ms = wanted_ms or self.session_timeout_ms
         return min(max(wanted_ms, self.session_timeout_ms_min), self.session_timeout_ms_max)
+
+    def welcome(self, session: SessionId, password: bytes, timeout_ms: Millis) -> list[Value]:
+        """Return the answer to HELLO."""
+        replica = self.replica
+        leader = replica.raft.leader or ""
+        return [
+            ops.WELCOME,
+            session,
+            password,
+            timeout_ms,
+            replica.applied,
+            replica.node,
+            leader,
+            self.address_of(leader) if leader else "",
+            self.cluster,
+            list(self.formerly()),
+            self.servers(),
+        ]
+
+    def news_of(self, leader: NodeId | None, term: Term) -> list[Value]:
+        """Return the message that tells who leads, and who the members are."""
+        address = self.address_of(leader) if leader else ""
+        return [ops.LEADER, leader or "", address, term, self.servers()]
 
     def count_failure(self, code: int) -> None:
         """Count a request that was not carried out as asked."""

@@ -139,6 +139,15 @@ def test_a_serial_is_not_used_twice_at_a_time(guest):
     assert sorted(each[1] for each in guest.hear()) == [codes.OK, codes.MALFORMED]
 
 
+def test_reads_that_waited_are_not_answered_into_a_connection_that_takes_nothing(guest):
+    read, ping = guest.read(ops.GET, "/"), guest.read(ops.PING)
+    guest.talk.congested(True)
+    assert dict(each[:2] for each in guest.hear()) == {read: codes.OVERLOADED, ping: codes.OK}
+    guest.talk.congested(False)
+    guest.read(ops.GET, "/")
+    assert guest.hear()[0][1] == codes.OK
+
+
 def test_too_many_requests_at_a_time_are_refused(guest, monkeypatch):
     monkeypatch.setattr(limits, "REQUESTS_IN_FLIGHT_MAX", 3)
     for _ in range(5):
