@@ -24,7 +24,8 @@ PUT_OFF_MAX: Final = 4_096
 """Entries that gather where nobody looks; whoever comes waits for them. Housekeeping is nearly
 always sooner, and at another time on each follower, so that not all of them are busy."""
 CHANGES_PER_TURN_MAX: Final = 1_000
-"""Nodes changed by entries that change several: whoever has more to do goes on in the next turn.
+"""Nodes changed by entries that change several, or looked at by those that then fail: whoever has
+more to do goes on in the next turn.
 
 The sessions of one machine end together, and each may have thousands of ephemerals.
 """
@@ -64,7 +65,8 @@ class Applying:
         telling = self._telling
         index = machine.revision
         last = min(commit, index + APPLIED_PER_TURN_MAX)
-        room = CHANGES_PER_TURN_MAX
+        room, tree = CHANGES_PER_TURN_MAX, machine.tree
+        tree.effort = 0
         while index < last:
             stop = min(last, index - index % CHECKPOINT_EVERY + CHECKPOINT_EVERY)
             for _term, kind, stamp_ms, data in self._raft.entries(index + 1, stop):
@@ -76,8 +78,9 @@ class Applying:
                         applied = seen[0](index, stamp_ms, data)
                     telling.tell(applied, now)
                     events = applied.events
-                    if events and events[0] is not events[-1]:  # rarely, and no call to see it
-                        room -= len(events)
+                    if tree.effort or (events and events[0] is not events[-1]):  # rarely; no call
+                        room -= max(len(events), tree.effort)
+                        tree.effort = 0
                         if room < 0:
                             last = stop = index
                             break

@@ -39,6 +39,8 @@ class Tree:
         self._sweeps = 0
         self.version = versions.OLDEST
         """Of the state machine: what the operations do."""
+        self.effort = 0
+        """Nodes walked or put back, of which a write that fails shows nothing. Not of the state."""
         self._journal: list[_Change] | None = None
         """What `undo` needs; None outside transactions."""
 
@@ -245,6 +247,7 @@ class Tree:
         """Put everything back to where it was at `begin_undoable`."""
         assert self._journal is not None, "nothing was begun"
         journal, self._journal = self._journal, None
+        self.effort += len(journal)
         for path, node, numbers in reversed(journal):
             if numbers is not None:
                 node.put_back(numbers)
@@ -333,6 +336,7 @@ class Tree:
         while to_visit:
             path = to_visit.pop()
             found.append(path)
+            self.effort += 1
             children = self.nodes[path].children
             if children:
                 if len(found) + len(to_visit) + len(children) > count_max:

@@ -67,13 +67,15 @@ def test_a_turn_takes_no_more_than_its_share(told, checkpoints):
 
 
 class Busy:
-    """A state in which each command changes as many nodes as is said of it."""
+    """A state in which each command changes as many nodes as is said of it; below 0: in vain."""
 
     def __init__(self, *changes):
         self.changes, self.revision, self.digest = changes, 0, 0
+        self.tree = SimpleNamespace(effort=5_000)  # of something before
 
     def apply(self, index, _stamp_ms, _data):
         self.skip(index, 0)
+        self.tree.effort += max(0, -self.changes[index - 1])
         events = [object() for _ in range(self.changes[index - 1])]
         return Applied(0, 0, codes.OK, index, None, events)
 
@@ -81,9 +83,10 @@ class Busy:
         self.revision, self.digest = index, index
 
 
-def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, monkeypatch):
+@pytest.mark.parametrize("sign", [1, -1], ids=["done", "undone"])
+def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, monkeypatch, sign):
     monkeypatch.setattr(module, "CHECKPOINT_EVERY", 4)
-    much = module.CHANGES_PER_TURN_MAX + 1
+    much = sign * (module.CHANGES_PER_TURN_MAX + 1)
     machine = Busy(1, much, 0, much, 1, 2, 2, 0, 1)
     applying = Applying(Log(9), told, checkpoints)
     turns = []

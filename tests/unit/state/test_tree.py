@@ -162,6 +162,18 @@ def test_a_recursive_delete_is_bounded(cell, monkeypatch):
     assert cell.delete(session, "/a", recursive=True).value == 4
 
 
+def test_what_a_write_does_in_vain_is_counted():
+    tree, turn = Tree(), Turn(1, 10, 0)
+    tree.create(turn, "/a/b/c", b"", parents=True)
+    assert tree.effort == 0
+    assert tree.delete(turn, "/a", recursive=True, locked={"/a"})[0] == codes.LOCKED
+    assert tree.effort == 3
+    tree.begin_undoable()
+    tree.set_data(turn, "/a", b"x")
+    tree.undo()
+    assert tree.effort == 4
+
+
 def test_undo_puts_back_everything_including_counters():
     tree = Tree()
     tree.create(Turn(1, 10, 0), "/a", b"1")
