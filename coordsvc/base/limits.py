@@ -62,7 +62,8 @@ HISTORY_EVENTS_MAX = 10_000  # kept for watchers that come back
 HISTORY_BYTES_MAX: Final = 16 * MIB  # of the data those events carry
 TOLD_PER_ENTRY_MAX: Final = 100_000  # times that one entry's events are told: a fifth of a second
 OUTBOX_BYTES_MAX: Final = 8 * MIB  # unsent bytes of one connection before its watches are cut
-LOOKS_MAX: Final = 50_000  # at locks and sessions for the listings that one connection gets at once
+ANSWER_BYTES_PER_TURN_MAX: Final = 256 * KIB  # for one ZooKeeper client: names take long to list
+LOOKS_MAX: Final = 50_000  # at locks, sessions and past events, for one connection at once
 
 # Raft.
 MEMBERS_MAX: Final = 31  # voters and learners

@@ -28,8 +28,10 @@ from coordsvc.protocols.zookeeper.jute import (
     pack_string,
 )
 from coordsvc.protocols.zookeeper.later import Later
+from coordsvc.protocols.zookeeper.line import Line
 from coordsvc.protocols.zookeeper.operators.facts import ConnectionFacts
 from coordsvc.protocols.zookeeper.operators.meter import Tally
+from coordsvc.protocols.zookeeper.reads import PLAIN_READS
 from coordsvc.protocols.zookeeper.reconfiguring import begin
 from coordsvc.protocols.zookeeper.records import ConnectRequest, pack_connect_response
 from coordsvc.protocols.zookeeper.shortcuts import path_reply, plain_step, stat_reply
@@ -55,20 +57,19 @@ _OPEN: Final = 2
 _CLOSED: Final = 3
 
 _FREQUENT: Final = frozenset({numbers.SET_DATA, numbers.CREATE})
-_ALONE: Final = surveys.SURVEYS | {numbers.AUTH, numbers.SASL}
+_ALONE: Final = surveys.SURVEYS | PLAIN_READS | {numbers.AUTH, numbers.SASL}
 """Begun when nothing is in line any more."""
-_AHEAD_BYTES_MAX: Final = 8 * limits.MIB
-"""Of requests in line of one connection; what comes behind is not looked at before."""
+_IN_LINE: Final = ANSWERED - _ALONE
 
 
 class ZooKeeperConversation(Client, Answering):
     """One connection."""
 
     __slots__ = (
-        "_address", "_ahead_bytes", "_answers", "_bare", "_congested", "_connecting", "_dirty",
-        "_hall", "_heard_at", "_held", "_held_bytes", "_identification", "_laters", "_line",
-        "_outbox", "_prefix", "_read_only", "_replica", "_serial", "_splitter", "_stage",
-        "pending", "session", "tally", "told", "unsent_bytes", "who",
+        "_address", "_answers", "_bare", "_congested", "_connecting", "_dirty", "_hall",
+        "_heard_at", "_held", "_held_bytes", "_identification", "_line", "_outbox", "_prefix",
+        "_read_only", "_replica", "_serial", "_splitter", "_stage", "pending", "session", "tally",
+        "told", "unsent_bytes", "who",
     )  # fmt: skip
 
     def __init__(self, hall: ZooKeeperHall, address: str, known_as: Who = ()) -> None:
@@ -85,11 +86,7 @@ class ZooKeeperConversation(Client, Answering):
         self._serial: Serial = 0
         self._heard_at: Millis = 0
         self.tally = Tally()
-        self._line: deque[Write | Later | bytes | tuple[int, int]] = deque()
-        """Writes and syncs under way, and behind them frames to answer and failures to tell."""
-        self._ahead_bytes = 0
-        self._laters = 0
-        """How many answers in line are decided elsewhere; writes are not begun behind them."""
+        self._line = Line()
         self._held: deque[bytes] = deque()  # frames that nobody has looked at yet
         self._held_bytes = 0
         self._outbox: list[bytes] = []
@@ -135,7 +132,7 @@ class ZooKeeperConversation(Client, Answering):
 
     def facts(self, now: Millis, wall_now: Millis, *, secure: bool) -> ConnectionFacts:
         """Return what operators are told of this connection; `wall_now` is ms since 1970."""
-        queued, zxid = len(self._line) + len(self._held), self._replica.machine.revision
+        queued, zxid = len(self._line.waiting) + len(self._held), self._replica.machine.revision
         client = (self._address, self.session, queued, self._connecting.timeout_ms)
         return self.tally.facts((*client, zxid, self._heard_at, secure), now, wall_now)
 
@@ -159,7 +156,7 @@ class ZooKeeperConversation(Client, Answering):
     def _close(self) -> None:
         if self._stage != _CLOSED:
             self._stage = _CLOSED
-            self._line.clear()
+            self._line.waiting.clear()
             self._held.clear()
             self._held_bytes = 0
             self._replica.disconnect(self)
@@ -217,7 +214,7 @@ class ZooKeeperConversation(Client, Answering):
 
     def _refuse(self, xid: int, op: int) -> bool:
         """Do nothing that would need a quorum; False if the line must be empty before."""
-        if self._line:
+        if self._line.waiting:
             return self._put_off()
         error = readonly.refusal_of(self.session, op)
         self._fail(xid, error)
@@ -227,33 +224,26 @@ class ZooKeeperConversation(Client, Answering):
         return True
 
     @property
-    def _is_full(self) -> bool:
-        """Whether no more can be taken into line."""
-        return (
-            self._ahead_bytes > _AHEAD_BYTES_MAX
-            or len(self._line) >= limits.REQUESTS_IN_FLIGHT_MAX
-            or self._is_stuffed
-        )
-
-    @property
     def _is_stuffed(self) -> bool:
         """Whether so much is unsent that no more answers should be made."""
-        return self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX
+        return self._congested or self.unsent_bytes > limits.ANSWER_BYTES_PER_TURN_MAX
 
     def go_on(self) -> None:
         """Answer what has waited for room; to be called when everything was sent."""
-        if (self._line or self._held) and self._stage == _OPEN and not self._is_stuffed:
+        if (self._line.waiting or self._held) and self._stage == _OPEN and not self._is_stuffed:
             self._advance()
             self._take_held()
 
     def _take(self, frame: bytes) -> None:
         """Look at a frame, or leave it until what is in line has been answered."""
-        if self._stage == _OPEN and (self._held or self._is_full or not self._look_at(frame)):
+        if self._stage == _OPEN and (
+            self._held or self._line.is_full or self._is_stuffed or not self._look_at(frame)
+        ):
             self._hold(frame)
 
     def _take_held(self) -> None:
         held = self._held
-        while held and not self._is_full:
+        while held and not (self._line.is_full or self._is_stuffed):
             frame = held.popleft()
             self._held_bytes -= len(frame)
             if not self._look_at(frame):
@@ -274,20 +264,19 @@ class ZooKeeperConversation(Client, Answering):
         if self._read_only and op in readonly.REFUSED:
             return self._refuse(xid, op)
         if op in WRITES:
-            if self._laters:
+            if not line.takes_writes:
                 return self._put_off()
             self._write(xid, op, frame)
-        elif op in ANSWERED:
-            if line:
-                line.append(frame)
-                self._ahead_bytes += len(frame)
+        elif op in _IN_LINE:
+            if line.waiting:
+                line.add_read(op, frame, self._replica.machine.tree.nodes)
             else:
                 self._send(self._answers.answer(xid, op, frame, self.who))
         elif op == numbers.SYNC:
             self._begin_sync(xid, frame)
-        elif op == numbers.RECONFIG and not self._laters:
+        elif op == numbers.RECONFIG and not line.laters:
             self._wait_for(begin(self._hall, xid, Reader(frame, 8), self.who, self.settle))
-        elif line:
+        elif line.waiting:
             return self._put_off()
         elif op in _ALONE:
             self._do_alone(xid, op, frame)
@@ -301,6 +290,11 @@ class ZooKeeperConversation(Client, Answering):
     def _do_alone(self, xid: int, op: int, frame: bytes) -> None:
         if op in surveys.SURVEYS:
             self._wait_for(surveys.begin(self._hall, self, frame, self.who, self.session))
+        elif op in PLAIN_READS:
+            answer = self._answers.answer(xid, op, frame, self.who)
+            self._send(answer)
+            if answer == failure(xid, self._replica.applied, numbers.SYSTEM_ERROR):
+                self.unsent_bytes += limits.ANSWER_BYTES_PER_TURN_MAX  # it was made, and too long
         else:
             self._identify(xid, op, frame)
 
@@ -330,13 +324,12 @@ class ZooKeeperConversation(Client, Answering):
         self._serial += 1
         bare = self._bare or op == numbers.CLOSE_SESSION
         command = command_of(self._prefix, self._serial, step, self.who, bare=bare)
-        self._line.append(Write(xid, op, len(command), kinds))
-        self._ahead_bytes += len(command)
+        self._line.add_write(Write(xid, op, len(command), kinds))
         replica.submit(self, self._serial, command)
 
     def _fail_in_line(self, xid: int, error: int) -> None:
-        if self._line:
-            self._line.append((xid, error))
+        if self._line.waiting:
+            self._line.waiting.append((xid, error))
         else:
             self._fail(xid, error)
 
@@ -346,11 +339,14 @@ class ZooKeeperConversation(Client, Answering):
         if code in {codes.SUPERSEDED, codes.SESSION_EXPIRED, codes.TOO_MANY}:
             self._close()  # the session goes on elsewhere, or is over
             return
-        if type(self._line[0]) is not Write:
+        line = self._line
+        if type(line.waiting[0]) is not Write:
             self._advance(at_once=True)  # to what has waited for room
-        write = self._line.popleft()
+            if self._stage == _CLOSED:
+                return
+        write = line.waiting.popleft()
         assert type(write) is Write, "writes are decided in the order sent"
-        self._ahead_bytes -= write.size
+        line.ahead_bytes -= write.size
         if code:
             self._send(failure(write.xid, applied.revision, error_of(code)))
         elif write.op == numbers.SET_DATA:
@@ -361,7 +357,7 @@ class ZooKeeperConversation(Client, Answering):
             self._send(reply(write.xid, applied.revision, body_of(write, applied.value)))
         if write.op == numbers.CLOSE_SESSION:
             self._close()
-        elif self._line or self._held:
+        elif line.waiting or self._held:
             self._advance()
 
     def _advance(self, *, at_once: bool = False) -> None:
@@ -370,22 +366,27 @@ class ZooKeeperConversation(Client, Answering):
         Unless it must be `at_once`, it waits while too much is unsent.
         """
         line = self._line
-        while line:
-            head = line[0]
+        while line.waiting:
+            head = line.waiting[0]
             if type(head) is Write or (type(head) is Later and not head.decided):
                 return
             if self._is_stuffed and not at_once:
                 return
-            line.popleft()
+            if at_once and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long
+                self._close()
+                return
+            line.waiting.popleft()
             if type(head) is bytes:
-                self._ahead_bytes -= len(head)
+                line.ahead_bytes -= len(head)
                 xid, op = HEADER.unpack_from(head)
-                self._send(self._answers.answer(xid, op, head, self.who))
+                answer = self._answers.answer(xid, op, head, self.who)
+                line.forced_bytes += len(answer) if at_once else 0
+                self._send(answer)
             elif type(head) is tuple:
                 self._fail(*head)
             else:
                 assert type(head) is Later
-                self._laters -= 1
+                line.laters -= 1
                 self._send(head.frame(self._replica.machine.revision))
         if self._held:
             self._take_held()
@@ -407,15 +408,14 @@ class ZooKeeperConversation(Client, Answering):
 
     def _wait_for(self, later: Later) -> None:
         """Put an answer into line, or send it if it is decided and nothing is before it."""
-        if later.decided and not self._line:
+        if later.decided and not self._line.waiting:
             self._send(later.frame(self._replica.machine.revision))
         else:
-            self._laters += 1
-            self._line.append(later)
+            self._line.add_later(later)
 
     def settle(self, later: Later) -> None:
         """Go on if it is `later`, which is decided, that the others in line wait for."""
-        if self._stage == _OPEN and self._line and self._line[0] is later:
+        if self._stage == _OPEN and self._line.waiting and self._line.waiting[0] is later:
             self._advance()
 
     def _identify(self, xid: int, op: int, frame: bytes) -> None:

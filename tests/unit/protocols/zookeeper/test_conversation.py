@@ -118,7 +118,7 @@ def test_syncs_go_on_at_once_and_writes_wait_for_them(guest):
             *2 * ((numbers.SYNC, path), (numbers.GET_DATA, read)),
         )
     ]
-    assert [len(guest.talk._line), len(guest.talk._held)] == [4, 5]
+    assert [len(guest.talk._line.waiting), len(guest.talk._held)] == [4, 5]
     answers = guest.hear()
     assert [answer.xid for answer in answers] == xids
     assert [answer.error for answer in answers] == [0] * len(xids)

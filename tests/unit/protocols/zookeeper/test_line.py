@@ -1,0 +1,88 @@
+"""Reads between writes: how much is answered in one turn, and that the order holds."""
+
+import pytest
+
+from coordsvc.base import limits
+from coordsvc.protocols.zookeeper import numbers, records
+from coordsvc.protocols.zookeeper.line import AHEAD_BYTES_MAX, OWED_BYTES_MAX
+
+LARGE = 500_000
+
+
+def write(guest, path, data=b""):
+    return guest.send(numbers.SET_DATA, records.pack_set_data(path, data, -1))
+
+
+def reads(guest, count, op=numbers.GET_DATA):
+    return [guest.send(op, records.pack_path_watch("/a", False)) for _ in range(count)]
+
+
+def turns_of(guest):
+    """Return the answers, and the most bytes of them that one turn brought."""
+    answers, most = [], 0
+    while heard := guest.hear():
+        answers += heard
+        most = max(most, sum(len(each.body) for each in heard))
+    return answers, most
+
+
+@pytest.mark.parametrize("grown", ["before", "by the write ahead"])
+def test_a_write_behind_long_reads_neither_hurries_them_nor_is_seen_by_them(guest, grown):
+    guest.create("/a", bytes(LARGE if grown == "before" else 0))
+    first = write(guest, "/") if grown == "before" else write(guest, "/a", bytes(LARGE))
+    xids = [first, *reads(guest, 40), write(guest, "/a", b"last"), *reads(guest, 1)]
+    answers, most = turns_of(guest)
+    assert [each.xid for each in answers] == xids
+    assert [len(each.reader.read_buffer()) for each in answers[1:-2]] == [LARGE] * 40
+    assert answers[-1].reader.read_buffer() == b"last"
+    assert most < OWED_BYTES_MAX + LARGE
+
+
+@pytest.mark.parametrize("op", [numbers.GET_CHILDREN, numbers.GET_CHILDREN2])
+def test_nor_behind_long_lists_of_children(guest, op):
+    guest.create("/a")
+    for number in range(50):
+        guest.create(f"/a/{number:02000}")
+    xids = [write(guest, "/"), *reads(guest, 40, op), write(guest, "/")]
+    answers, most = turns_of(guest)
+    assert [each.xid for each in answers] == xids
+    assert most < OWED_BYTES_MAX
+
+
+def test_writes_between_short_reads_do_not_wait_for_one_another(guest):
+    guest.create("/a", bytes(LARGE))
+    write(guest, "/")
+    reads(guest, 40)
+    turns_of(guest)
+    guest.set("/a", b"short")  # what was owed before counts no longer
+    for _ in range(100):
+        write(guest, "/a", b"short")
+        reads(guest, 1)
+    assert len(guest.talk.pending) == 100
+
+
+def test_where_the_estimate_is_far_too_low_the_connection_ends(house, guest):
+    guest.create("/a")
+    write(house.guest(), "/a", bytes(LARGE))  # decided before the reads have their turn
+    write(guest, "/")
+    reads(guest, 100)
+    write(guest, "/")
+    _, most = turns_of(guest)
+    assert guest.talk.closed
+    assert most < limits.OUTBOX_BYTES_MAX + 3 * LARGE
+
+
+def test_no_more_is_taken_into_line_than_so_many_bytes(guest):
+    xids = [write(guest, "/", bytes(LARGE)) for _ in range(20)]
+    assert len(guest.talk.pending) == AHEAD_BYTES_MAX // LARGE + 1
+    assert [each.xid for each in turns_of(guest)[0]] == xids
+
+
+def test_a_multi_read_that_is_refused_for_its_length_has_had_its_turn(guest):
+    guest.create("/a", bytes(LARGE))
+    step = records.pack_multi_header(numbers.GET_DATA, done=False, error=-1)
+    body = (step + records.pack_path_watch("/a", False)) * 20 + records.MULTI_END
+    for _ in range(3):
+        guest.send(numbers.MULTI_READ, body)
+    for _ in range(3):
+        assert [each.error for each in guest.hear()] == [numbers.SYSTEM_ERROR]
