@@ -190,7 +190,7 @@ class RequestQueue:
                     level = request.consistency
                     least = 0 if level == ops.STALE else revision
                     body = pack([request.op, request.serial, level, least, *request.args])
-            except (TypeError, ValueError, OverflowError) as error:
+            except Exception as error:  # noqa: BLE001 - an object of the user's may raise any
                 self._refuse(request, codes.BAD_ARGUMENTS, f"no argument of that kind: {error}")
                 continue
             size = len(body)

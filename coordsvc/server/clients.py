@@ -403,6 +403,10 @@ class ClientSocket(asyncio.Protocol):
         else:
             transport.resume_reading()
 
+    def eof_received(self) -> None:
+        """The client has said all; the connection is closed after this."""
+        self._port.intake.finish(self)
+
     def connection_lost(self, _exc: Exception | None) -> None:
         """End the conversation. Right after this the socket is closed, and its number reused."""
         self._descriptor = -1

@@ -58,6 +58,11 @@ class Intake:
             self._held[source] = data[at:]
             source.hold(True)
 
+    def finish(self, source: Source) -> None:
+        """Nothing more comes: what is held is taken now, or never. TLS does not wait with that."""
+        if data := self._held.pop(source, b""):
+            source.data_received(data, True)
+
     def forget(self, source: Source) -> None:
         """The connection is gone."""
         self._held.pop(source, None)

@@ -51,7 +51,7 @@ _ATTACHING: Final = 1  # HELLO is being carried out; requests behind it wait
 _OPEN: Final = 2
 _CLOSED: Final = 3
 
-_LISTINGS: Final = frozenset({ops.CHILDREN, ops.LOCK_GET, ops.LOCK_LIST, ops.SESSIONS})
+_LISTINGS: Final = frozenset({ops.CHILDREN, ops.GET_ACL, ops.LOCK_GET, ops.LOCK_LIST, ops.SESSIONS})
 """Reads whose answers can be as long as a page, whatever the items are."""
 
 
@@ -88,7 +88,7 @@ class NativeConversation(Client, Talk):
         self.told = False
         """Whether this stands in the hall's queue of those."""
         self.unsent_bytes = 0  # of the data in the outbox, roughly
-        self._looks = 0  # at locks and sessions, since the outbox was emptied
+        self._looks = 0  # at locks, sessions and past events, since the outbox was emptied
         self._waiting: list[bytes] = []
         self._waiting_bytes = 0
         self._reading = 0
@@ -421,6 +421,9 @@ class NativeConversation(Client, Talk):
             return
         missed: list[Event] | None = []
         if watch.since:
+            if self._looks > limits.LOOKS_MAX:
+                self.refused(watch.serial, codes.OVERLOADED, "too much of the past at once")
+                return
             missed = self._hall.missed.since(
                 *(watch.since, watch.mode, watch.path),
                 history=replica.machine.history,
@@ -429,6 +432,7 @@ class NativeConversation(Client, Talk):
         if missed is None:
             self.refused(watch.serial, codes.COMPACTED, "the history has nothing from there on")
             return
+        self._looks += len(missed)
         start = watch.since or replica.applied
         if not replica.watches.add(
             self, watch.serial, watch.path, watch.mode, with_data=watch.with_data, since=start

@@ -18,6 +18,8 @@ from coordsvc_client.wire.framing import FrameError, decode
 UNCOUNTED_BYTES: Final = 2 * limits.KIB
 """A frame of no more is decoded as it is: the worst takes some milliseconds."""
 
+_SHORT_ARRAY: Final = 64
+"""Items. A request with one long value has no longer arrays, and is spared the counting."""
 _ARRAYS: Final = frozenset({*range(0x90, 0xA0), 0xDC, 0xDD})
 _MAPS: Final = frozenset({*range(0x80, 0x90), 0xDE, 0xDF})
 """Their first bytes (the MessagePack specification, "Formats")."""
@@ -34,6 +36,22 @@ def decode_counted(body: bytes) -> object:
         FrameError: as `decode`, or TooManyValues.
 
     """
+    if len(body) <= limits.FRAME_VALUES_MAX:  # it has no more values than bytes
+        try:
+            return msgpack.unpackb(
+                body, max_array_len=_SHORT_ARRAY, object_pairs_hook=_refuse, ext_hook=_refuse
+            )
+        except (ValueError, msgpack.UnpackException, RecursionError):
+            pass  # it announces long arrays, or it is wrong: counting tells which
+    _count(body)
+    return decode(body)
+
+
+def _refuse(*_found: object) -> object:
+    raise ValueError
+
+
+def _count(body: bytes) -> None:
     reader, read, announced = _reader_of(body), 0, 1
     try:
         while read < announced:
@@ -49,7 +67,6 @@ def decode_counted(body: bytes) -> object:
                 raise TooManyValues(f"a request has at most {limits.FRAME_VALUES_MAX} values")
     except (IndexError, ValueError, msgpack.UnpackException) as error:
         raise FrameError("cannot be decoded: it is no MessagePack value") from error
-    return decode(body)
 
 
 def refusal_of(body: bytes, error: FrameError) -> tuple[Serial, int, str]:
@@ -61,20 +78,29 @@ def refusal_of(body: bytes, error: FrameError) -> tuple[Serial, int, str]:
         FrameError: `error`, if it is not even one MessagePack array that begins as a request.
 
     """
-    whole, head = _reader_of(body), _reader_of(body)
+    head = _reader_of(body)
     try:
-        whole.skip()
+        is_whole = _is_one_value(body)
         length, op, serial = head.read_array_header(), head.unpack(), head.unpack()
     except (ValueError, msgpack.UnpackException, RecursionError):
         raise error from None
     is_request = length >= 3 and type(op) is int and type(serial) is int and serial >= 1
-    if not is_request or whole.tell() != len(body):
+    if not is_request or not is_whole:
         raise error
     return (
         serial,
         codes.TOO_MANY if isinstance(error, TooManyValues) else codes.MALFORMED,
         str(error),
     )
+
+
+def _is_one_value(body: bytes) -> bool:
+    reader = _reader_of(body)
+    try:
+        reader.skip()
+    except msgpack.StackError:  # deeper than can be followed, but a client can pack it
+        return True
+    return reader.tell() == len(body)
 
 
 def _reader_of(body: bytes) -> msgpack.Unpacker:

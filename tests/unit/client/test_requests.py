@@ -241,7 +241,12 @@ def test_what_is_given_up_without_a_connection_leaves_nothing_behind():
     assert len(queue.open) + len(queue.unsent) < 1_000
 
 
-@pytest.mark.parametrize("wrong", [object(), 2**70, "\ud800", {1}])
+class Hollow(dict):
+    def items(self):
+        raise RuntimeError("a proxy of nothing")
+
+
+@pytest.mark.parametrize("wrong", [object(), 2**70, "\ud800", {1}, Hollow()])
 def test_what_cannot_be_put_into_words_is_refused_and_holds_nothing_up(wrong):
     queue, answers = RequestQueue(), []
     queue.mutate(ops.PUT, (wrong,), record(answers))

@@ -78,6 +78,19 @@ async def test_what_is_held_of_a_connection_goes_with_it(port, monkeypatch):
     writer.close()
 
 
+async def test_what_is_held_is_answered_before_the_end_of_the_stream_closes(port, monkeypatch):
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    reader, writer = await begin(port)
+    (socket,) = port.sockets
+    much = b"X" * 3 * intake.PORTION_BYTES
+    socket.data_received(much)
+    socket.eof_received()  # as TLS does, held or not
+    socket.close()
+    async with asyncio.timeout(5):
+        assert await reader.read() == much
+    writer.close()
+
+
 async def test_a_word_is_answered_once_whatever_comes_behind_it(port):
     asked = []
     port.words = lambda word: asked.append(word) or b"imok"

@@ -202,6 +202,13 @@ def test_many_listings_that_look_at_everything_are_spread_over_turns(guest, monk
     assert guest.hear()[0][1] == codes.OK
 
 
+def test_access_rules_weigh_what_they_are_long(guest, monkeypatch):
+    monkeypatch.setattr(limits, "OUTBOX_BYTES_MAX", 1)
+    for _ in range(2):
+        guest.read(ops.GET_ACL, "/")
+    assert [each[1] for each in guest.hear()] == [codes.OK, codes.OVERLOADED]
+
+
 def test_reads_state_their_revision(house, guest):
     guest.put("/a", b"x")
     guest.hear()

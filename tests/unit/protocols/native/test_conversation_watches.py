@@ -84,6 +84,18 @@ def test_a_client_that_does_not_read_loses_its_watches_and_is_told(house, guest)
     assert guest.hear() == []
 
 
+def test_only_so_much_of_the_past_is_told_at_once(house, guest, monkeypatch):
+    since = house.replica.applied
+    for name in "abc":
+        guest.put(f"/{name}")
+    guest.hear()
+    monkeypatch.setattr(limits, "LOOKS_MAX", 5)
+    for _ in range(2):  # who was refused asks again
+        serials = [guest.read(ops.WATCH, "/", ops.WATCH_SUBTREE, since, False) for _ in range(3)]
+        told = {each[0]: each[1] for each in guest.hear()}
+        assert [told[serial] for serial in serials] == [codes.OK, codes.OK, codes.OVERLOADED]
+
+
 def test_events_that_wait_to_be_sent_are_bounded(guest, monkeypatch):
     watch = guest.read(ops.WATCH, "/", ops.WATCH_SUBTREE, 0, True)
     guest.hear()

@@ -1,5 +1,7 @@
 """Frames that would cost much, and requests that cannot be decoded."""
 
+import tracemalloc
+
 import msgpack
 import pytest
 from hypothesis import given
@@ -17,8 +19,9 @@ VALUES = st.recursive(
 )
 
 
-@given(VALUES)
-def test_counting_changes_no_value(value):
+@given(VALUES, st.sampled_from([0, 100]))
+def test_counting_changes_no_value(value, more):
+    value = [value, *range(more)]
     assert decode_counted(pack(value)) == value
 
 
@@ -44,16 +47,36 @@ def test_values_are_counted_exactly_however_they_are_nested(width):
     "body",
     [
         pack([[]] * 1_000_000),
+        pack([[[[]] * 64] * 64] * 64),
+        b"\xdc\x10\x00" * 1_000 + bytes(2_000),
         b"\xdc\xff\xff" * 1_000 + bytes(70_000),
         pack({0: [[]] * 1_000_000}),
         pack([dict.fromkeys(range(16), 0)]),
     ],
-    ids=["many arrays", "arrays that are only announced", "in a map", "a larger map"],
+    ids=[
+        "many arrays",
+        "many short ones",
+        "announced in a short frame",
+        "arrays that are only announced",
+        "in a map",
+        "a larger map",
+    ],
 )
 def test_nothing_is_made_of_what_is_refused(body, monkeypatch):
     monkeypatch.setattr(decoding, "decode", lambda _body: pytest.fail("it was decoded"))
+    tracemalloc.start()
+    try:
+        with pytest.raises(FrameError):
+            decode_counted(body)
+        assert tracemalloc.get_traced_memory()[1] < 2 * len(body) + limits.MIB
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.parametrize("value", [{}, msgpack.ExtType(5, b"")])
+def test_what_is_not_of_the_protocol_is_refused_also_where_nothing_is_counted(value):
     with pytest.raises(FrameError):
-        decode_counted(body)
+        decode_counted(pack([value]))
 
 
 def test_a_greeting_is_counted_too(house):
@@ -77,8 +100,18 @@ def test_the_largest_transaction_is_taken(guest):
         (pack(msgpack.ExtType(5, b"x")), codes.MALFORMED),
         (b"\xa1\xff", codes.MALFORMED),
         (pack([[]] * 200_000), codes.TOO_MANY),
+        (pack([bytes(5_000), msgpack.ExtType(5, b"x")]), codes.MALFORMED),
+        (b"\x91" * 1_024 + b"\0", codes.MALFORMED),
     ],
-    ids=["a map", "a map in a long one", "an extension", "no UTF-8", "too many values"],
+    ids=[
+        "a map",
+        "a map in a long one",
+        "an extension",
+        "no UTF-8",
+        "too many values",
+        "an extension in a long one",
+        "too deep",
+    ],
 )
 def test_an_argument_that_cannot_be_decoded_costs_only_its_request(house, guest, argument, code):
     body = pack([ops.ACQUIRE, 7, 1, "/", False, False, 0, None])[:-1] + argument
