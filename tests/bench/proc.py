@@ -6,6 +6,7 @@ import os
 import platform
 import resource
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 MEMORY_SYSTEMS = frozenset({"tmpfs", "ramfs"})
@@ -94,6 +95,7 @@ def raise_file_limit() -> int:
     return hard
 
 
+@cache  # asked again after a run, it still tells the load before it
 def describe_machine() -> str:
     """Return one line on processors, memory, load and the interpreter."""
     model = "unknown processor"
