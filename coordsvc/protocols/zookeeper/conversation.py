@@ -340,13 +340,10 @@ class ZooKeeperConversation(Client, Answering):
             self._close()  # the session goes on elsewhere, or is over
             return
         line = self._line
-        if type(line.waiting[0]) is not Write:
-            self._advance(at_once=True)  # to what has waited for room
-            if self._stage == _CLOSED:
-                return
         write = line.waiting.popleft()
         assert type(write) is Write, "writes are decided in the order sent"
         line.ahead_bytes -= write.size
+        line.writes -= 1
         if code:
             self._send(failure(write.xid, applied.revision, error_of(code)))
         elif write.op == numbers.SET_DATA:
@@ -360,19 +357,19 @@ class ZooKeeperConversation(Client, Answering):
         elif line.waiting or self._held:
             self._advance()
 
-    def _advance(self, *, at_once: bool = False) -> None:
+    def _advance(self) -> None:
         """Answer what is at the head of the line and need not wait; then look at what is held.
 
-        Unless it must be `at_once`, it waits while too much is unsent.
+        It waits while too much is unsent, unless a write behind it is under way.
         """
         line = self._line
         while line.waiting:
             head = line.waiting[0]
             if type(head) is Write or (type(head) is Later and not head.decided):
                 return
-            if self._is_stuffed and not at_once:
+            if self._is_stuffed and not line.writes:
                 return
-            if at_once and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long
+            if line.writes and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long
                 self._close()
                 return
             line.waiting.popleft()
@@ -380,7 +377,7 @@ class ZooKeeperConversation(Client, Answering):
                 line.ahead_bytes -= len(head)
                 xid, op = HEADER.unpack_from(head)
                 answer = self._answers.answer(xid, op, head, self.who)
-                line.forced_bytes += len(answer) if at_once else 0
+                line.forced_bytes += len(answer) if line.writes else 0
                 self._send(answer)
             elif type(head) is tuple:
                 self._fail(*head)

@@ -1,7 +1,8 @@
 """The requests of one connection that are taken up and not answered, in their order.
 
-A read must not see a write that came behind it. So when a write is decided, all reads before it are
-answered at once, room or not; and no write is begun behind reads whose answers would be long.
+A read must not see a write that came behind it. So reads between two writes under way are
+answered when the first is decided, room or not; and no write is begun behind reads that wait for
+room, or whose answers would be long.
 """
 
 from __future__ import annotations
@@ -31,16 +32,20 @@ Waiting: TypeAlias = Write | Later | bytes | tuple[int, int]
 class Line:
     """What waits, and how much it is. What is owed is counted since the line was empty."""
 
-    __slots__ = ("_longest", "ahead_bytes", "forced_bytes", "laters", "owed_bytes", "waiting")
+    __slots__ = (
+        "_longest", "ahead_bytes", "forced_bytes", "laters", "owed_bytes", "waiting", "writes",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.waiting: deque[Waiting] = deque()
         self.ahead_bytes = 0
+        self.writes = 0
+        """How many are under way."""
         self.laters = 0
         """How many answers are decided elsewhere; writes are not begun behind them."""
         self.owed_bytes = 0
         self.forced_bytes = 0
-        """Of answers that were made although there was no room."""
+        """Of answers that could not wait for room."""
         self._longest = 0  # of the writes: a read behind it may get as much
 
     @property
@@ -53,13 +58,16 @@ class Line:
     @property
     def takes_writes(self) -> bool:
         """Whether a write may be begun now."""
-        return not self.laters and (self.owed_bytes <= OWED_BYTES_MAX or not self.waiting)
+        if not self.writes:
+            return not self.waiting
+        return not self.laters and self.owed_bytes <= OWED_BYTES_MAX
 
     def add_write(self, write: Write) -> None:
         """Take a write that is submitted."""
         if not self.waiting:
             self._begin()
         self.waiting.append(write)
+        self.writes += 1
         self.ahead_bytes += write.size
         self._longest = max(self._longest, write.size)
 

@@ -12,10 +12,7 @@ port = test_clients.port
 
 
 async def test_nothing_is_read_while_the_conversation_has_enough_to_do(port):
-    reader, writer = await dial(port)
-    writer.write(b"X")
-    async with asyncio.timeout(5):
-        await reader.readexactly(1)
+    reader, writer = await begin(port)
     (talk,) = EchoTalk.made
     talk.clogged = True
     writer.write(b"one")

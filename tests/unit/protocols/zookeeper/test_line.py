@@ -1,6 +1,8 @@
 """Reads between writes: how much is answered in one turn, and that the order holds."""
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from coordsvc.base import limits
 from coordsvc.protocols.zookeeper import numbers, records
@@ -36,6 +38,55 @@ def test_a_write_behind_long_reads_neither_hurries_them_nor_is_seen_by_them(gues
     assert [len(each.reader.read_buffer()) for each in answers[1:-2]] == [LARGE] * 40
     assert answers[-1].reader.read_buffer() == b"last"
     assert most < OWED_BYTES_MAX + LARGE
+
+
+@pytest.mark.parametrize("count", [1, 4, 9, 12, 100])
+@pytest.mark.parametrize("congested", [False, True])
+def test_no_read_sees_the_write_behind_it_however_little_room_there_is(guest, count, congested):
+    guest.create("/a", bytes(100_000))
+    xids = [write(guest, "/"), *reads(guest, count), write(guest, "/a", b"later")]
+    guest.talk.congested(congested)
+    answers = guest.hear()
+    guest.talk.congested(False)
+    answers += turns_of(guest)[0]
+    assert [each.xid for each in answers] == xids
+    assert [len(each.reader.read_buffer()) for each in answers[1:-1]] == [100_000] * count
+
+
+def test_nor_one_that_comes_while_it_waits_for_room(house, guest):
+    guest.create("/a", bytes(100_000))
+    write(guest, "/")
+    reads(guest, 9)
+    house.turn()
+    guest.talk.data_to_send()  # there is room again, and the next request comes before `go_on`
+    write(guest, "/a", b"later")
+    answers = guest.hear() + turns_of(guest)[0]
+    assert {len(each.reader.read_buffer()) for each in answers[:-1]} == {100_000}
+
+
+@settings(deadline=None, max_examples=100)
+@given(st.lists(st.sampled_from(["set", "get", "get", "sync", "hear", "stall", "go"]), min_size=15))
+def test_each_read_gets_what_the_write_before_it_wrote(make_house, steps):
+    guest = make_house().guest()
+    guest.create("/a", bytes(100_000))
+    size, xids, sizes, answers = 100_000, [], {}, []
+    for step in steps:
+        if step == "set":
+            size += 1
+            xids.append(write(guest, "/a", bytes(size)))
+        elif step == "get":
+            xids += reads(guest, 2)
+            sizes |= dict.fromkeys(xids[-2:], size)
+        elif step == "sync":
+            xids.append(guest.send(numbers.SYNC, b"\0\0\0\1/"))
+        elif step == "hear":
+            answers += guest.hear()
+        else:
+            guest.talk.congested(step == "stall")
+    guest.talk.congested(False)
+    answers += guest.hear() + turns_of(guest)[0]
+    assert [each.xid for each in answers] == xids
+    assert {a.xid: len(a.reader.read_buffer()) for a in answers if a.xid in sizes} == sizes
 
 
 @pytest.mark.parametrize("op", [numbers.GET_CHILDREN, numbers.GET_CHILDREN2])
