@@ -30,6 +30,7 @@ PAGE_ITEMS_MAX: Final = 10_000
 PAGE_BYTES_MAX: Final = 1 * MIB  # of a listing with data; at least one item is always sent
 DELETE_NODES_MAX: Final = 10_000  # of all recursive deletes of an entry: it must stay short
 DELETE_NODES_MAX_ONCE: Final = 100_000  # before version 6 of the state machine
+CHANGES_WITH_PARENTS_MAX: Final = 10_000  # no missing parent is made by an entry with more
 
 # The tree.
 NODES_MAX: Final = 10_000_000  # some 5 GB of memory with small data, and minutes to start

@@ -40,7 +40,7 @@ class Tree:
         self.version = versions.OLDEST
         """Of the state machine: what the operations do."""
         self.effort = 0
-        """Nodes walked or put back, of which a write that fails shows nothing. Not of the state."""
+        """Nodes walked or put back, of which no event tells. Not of the state."""
         self._journal: list[_Change] | None = None
         """What `undo` needs; None outside transactions."""
 
@@ -84,9 +84,9 @@ class Tree:
             missing, nearest = self._missing_above(path)
         else:
             missing, nearest = [], parent
-        if missing and nearest.acl is not None and not turn.may(nearest.acl, acls.CREATE):
-            return codes.DENIED, None
-        refusal = self._refusal(nearest, path, len(missing) + 1, len(data or b""))
+        refusal = self._refusal_of_parents(turn, nearest, len(missing)) if missing else None
+        if refusal is None:
+            refusal = self._refusal(nearest, path, len(missing) + 1, len(data or b""))
         if refusal is not None:
             return refusal
         for missing_path in missing:
@@ -302,6 +302,15 @@ class Tree:
     def _has_quotas(self) -> bool:
         return self.version >= 2 and quota.is_in_use(self.nodes)
 
+    def _refusal_of_parents(self, turn: Turn, nearest: Znode, count: int) -> Outcome | None:
+        """Return why so many missing parents are not made below `nearest`; None if they are."""
+        if nearest.acl is not None and not turn.may(nearest.acl, acls.CREATE):
+            return codes.DENIED, None
+        bound = limits.CHANGES_WITH_PARENTS_MAX
+        if self.version >= versions.PARENTS_ARE_BOUNDED and len(turn.events) + count > bound:
+            return codes.TOO_MANY, f"more than {bound} nodes with the parents: make those first"
+        return None
+
     def _refusal(self, nearest: Znode, path: str, count: int, data_bytes: int) -> Outcome | None:
         """Return why there can be no more nodes below `nearest`; None if there can."""
         if nearest.owner:
@@ -364,7 +373,9 @@ class Tree:
             self._account(path, 1, len(node.data or b""))
             watched = quota.watched_by(path)
             if watched is not None:
-                node.data = quota.usage_of(self.nodes, watched).text()
+                usage = quota.usage_of(self.nodes, watched)
+                self.effort += usage.node_count
+                node.data = usage.text()
         event = Event(ops.CREATED, path, turn.revision, node.stat(), node.data, node.acl)
         turn.events.append(event)
         return event

@@ -20,13 +20,14 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 7
+NEWEST: Final = 8
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
 AS_ANYTHING: Final = 5
 DELETES_ARE_SHORT: Final = 6
 ENDINGS_ARE_SHORT: Final = 7
+PARENTS_ARE_BOUNDED: Final = 8
 
 HISTORY: Final = {
     1: "the first one",
@@ -36,6 +37,7 @@ HISTORY: Final = {
     5: "AS takes whatever a client may ask, so native clients can show who they are",
     6: "DELETE_NODES_MAX is 10,000: with ten times as many, a leader was silent for too long",
     7: "a session with more than EPHEMERALS_AT_ONCE_MAX ephemerals takes several entries to end",
+    8: "a transaction makes no missing parents beyond CHANGES_WITH_PARENTS_MAX changes",
 }
 """What each version brought."""
 

@@ -34,7 +34,17 @@ from coordsvc.state.machine import StateMachine
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog
-from tests.samples import peers, story, story_v2, story_v3, story_v4, story_v5, story_v6, story_v7
+from tests.samples import (
+    peers,
+    story,
+    story_v2,
+    story_v3,
+    story_v4,
+    story_v5,
+    story_v6,
+    story_v7,
+    story_v8,
+)
 from tests.samples.views import meta_view, plain, view
 
 FOLDER = Path(__file__).parent
@@ -48,6 +58,7 @@ STORIES = {
     "v5": (story_v5.story, 19),
     "v6": (story_v6.story, 6),
     "v7": (story_v7.story, 21),
+    "v8": (story_v8.story, 5),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

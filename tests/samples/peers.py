@@ -13,7 +13,10 @@ INFOS = tuple(MemberInfo(*fields) for fields in story_v2.MEMBERS)
 
 def messages_of(version):
     """Return one message of each kind, as a version of this name sends it."""
-    return {"v1": _v1, "v2": _v2, "v3": _v3, "v4": _v4, "v5": _v5, "v6": _v6, "v7": _v7}[version]()
+    with_their_own = {"v1": _v1, "v2": _v2, "v3": _v3}
+    if version in with_their_own:
+        return with_their_own[version]()
+    return [messages.Versions(1, int(version.removeprefix("v")))]
 
 
 def _v1():
@@ -60,22 +63,6 @@ def _v2():
 
 def _v3():
     return [messages.DigestReply(1_024, 2**62 - 1), messages.Versions(1, 3)]
-
-
-def _v4():
-    return [messages.Versions(1, 4)]
-
-
-def _v5():
-    return [messages.Versions(1, 5)]
-
-
-def _v6():
-    return [messages.Versions(1, 6)]
-
-
-def _v7():
-    return [messages.Versions(1, 7)]
 
 
 def greeting_of(version):

@@ -104,6 +104,27 @@ def test_recursive_deletes_of_a_transaction_are_bounded_together(
     assert len(cell.machine.tree) == (1 if is_done else 7)
 
 
+@pytest.mark.parametrize(
+    ("version", "bound", "is_done"), [(7, 4, True), (8, 4, False), (8, 5, True)]
+)
+def test_missing_parents_of_a_transaction_are_bounded_together(
+    make_cell, monkeypatch, version, bound, is_done
+):
+    cell = make_cell(StateMachine())
+    cell.internal(ops.RAISE_VERSION, version)
+    session = cell.open()
+    at_most(monkeypatch, "CHANGES_WITH_PARENTS_MAX", bound)
+    steps = [create("/a/b/c"), [ops.PUT, "/d/e/f", b"", True, []], create("/a/b/has-its-parent")]
+    done, results = cell.txn(session, [], steps).value
+    assert done is is_done
+    assert results[1][0] == (codes.OK if is_done else codes.TOO_MANY)
+    assert len(cell.machine.tree) == (8 if is_done else 1)
+
+
+def test_one_path_always_gets_its_parents():
+    assert limits.PATH_DEPTH_MAX <= limits.CHANGES_WITH_PARENTS_MAX
+
+
 @pytest.mark.parametrize("name", ["HISTORY_EVENTS_MAX", "HISTORY_BYTES_MAX"])
 def test_history_is_bounded_and_says_where_it_begins(cell, monkeypatch, name):
     at_most(monkeypatch, name, 16)

@@ -197,3 +197,9 @@ def test_stats_always_say_what_is_there_and_hard_limits_hold(make_cell, transact
         assert rest.node_count <= max(most, 1)
         assert part.node_count <= most
         assert rest.data_bytes <= 2 * most
+
+
+def test_to_count_for_new_stats_is_an_effort_that_ends_a_turn(cell, session):
+    cell.create(session, "/a/b/c", parents=True)
+    set_quota(cell, session, "/a")
+    assert cell.machine.tree.effort == 3
