@@ -34,12 +34,12 @@ from coordsvc.watch.paths import CHILD, DATA
 
 _CHILDREN: Final = frozenset({numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 _WATCH_OPS: Final = frozenset({numbers.ADD_WATCH, numbers.REMOVE_WATCHES, numbers.CHECK_WATCHES})
-_SET_WATCHES: Final = frozenset({numbers.SET_WATCHES, numbers.SET_WATCHES2})
+SET_WATCHES: Final = frozenset({numbers.SET_WATCHES, numbers.SET_WATCHES2})
 ANSWERED: Final = (
     PLAIN_READS
     | _CHILDREN
     | _WATCH_OPS
-    | _SET_WATCHES
+    | SET_WATCHES
     | {numbers.GET_DATA, numbers.EXISTS, numbers.PING}
 )
 """The operations that `Answers` knows."""
@@ -106,7 +106,7 @@ class Answers:
                 self._watches.set(path, CHILD)
             stat = stat_at(self._hall, path, node) if op == numbers.GET_CHILDREN2 else b""
             return reply(xid, machine.revision, children_of(path, node) + stat)
-        if op in _SET_WATCHES:
+        if op in SET_WATCHES:
             watches = read_set_watches(Reader(frame, 8), op)
             missed = b"".join(
                 event_frame(kind, path)

@@ -28,10 +28,9 @@ from coordsvc.protocols.zookeeper.jute import (
     pack_string,
 )
 from coordsvc.protocols.zookeeper.later import Later
-from coordsvc.protocols.zookeeper.line import Line
+from coordsvc.protocols.zookeeper.line import ALONE, IN_LINE, Line
 from coordsvc.protocols.zookeeper.operators.facts import ConnectionFacts
 from coordsvc.protocols.zookeeper.operators.meter import Tally
-from coordsvc.protocols.zookeeper.reads import PLAIN_READS
 from coordsvc.protocols.zookeeper.reconfiguring import begin
 from coordsvc.protocols.zookeeper.records import ConnectRequest, pack_connect_response
 from coordsvc.protocols.zookeeper.shortcuts import path_reply, plain_step, stat_reply
@@ -57,9 +56,6 @@ _OPEN: Final = 2
 _CLOSED: Final = 3
 
 _FREQUENT: Final = frozenset({numbers.SET_DATA, numbers.CREATE})
-_ALONE: Final = surveys.SURVEYS | PLAIN_READS | {numbers.AUTH, numbers.SASL}
-"""Begun when nothing is in line any more."""
-_IN_LINE: Final = ANSWERED - _ALONE
 
 
 class ZooKeeperConversation(Client, Answering):
@@ -231,6 +227,9 @@ class ZooKeeperConversation(Client, Answering):
     def go_on(self) -> None:
         """Answer what has waited for room; to be called when everything was sent."""
         if (self._line.waiting or self._held) and self._stage == _OPEN and not self._is_stuffed:
+            if self.clogged:  # its pings are not read: that it takes answers stands for them
+                self._heard_at = self._replica.now
+                self._replica.touch(self.session, self._heard_at)
             self._advance()
             self._take_held()
 
@@ -267,7 +266,7 @@ class ZooKeeperConversation(Client, Answering):
             if not line.takes_writes:
                 return self._put_off()
             self._write(xid, op, frame)
-        elif op in _IN_LINE:
+        elif op in IN_LINE:
             if line.waiting:
                 line.add_read(op, frame, self._replica.machine.tree.nodes)
             else:
@@ -278,7 +277,7 @@ class ZooKeeperConversation(Client, Answering):
             self._wait_for(begin(self._hall, xid, Reader(frame, 8), self.who, self.settle))
         elif line.waiting:
             return self._put_off()
-        elif op in _ALONE:
+        elif op in ALONE:
             self._do_alone(xid, op, frame)
         else:
             self._fail(xid, numbers.UNIMPLEMENTED)
@@ -290,9 +289,10 @@ class ZooKeeperConversation(Client, Answering):
     def _do_alone(self, xid: int, op: int, frame: bytes) -> None:
         if op in surveys.SURVEYS:
             self._wait_for(surveys.begin(self._hall, self, frame, self.who, self.session))
-        elif op in PLAIN_READS:
+        elif op in ANSWERED:
             answer = self._answers.answer(xid, op, frame, self.who)
             self._send(answer)
+            self.unsent_bytes += len(frame)  # a long question is work, however short the answer
             if answer == failure(xid, self._replica.applied, numbers.SYSTEM_ERROR):
                 self.unsent_bytes += limits.ANSWER_BYTES_PER_TURN_MAX  # it was made, and too long
         else:

@@ -13,7 +13,10 @@ from typing import Final, TypeAlias
 
 from coordsvc.base import limits
 from coordsvc.protocols.zookeeper import numbers
+from coordsvc.protocols.zookeeper.answers import ANSWERED, SET_WATCHES
 from coordsvc.protocols.zookeeper.later import Later
+from coordsvc.protocols.zookeeper.reads import PLAIN_READS
+from coordsvc.protocols.zookeeper.surveys import SURVEYS
 from coordsvc.protocols.zookeeper.writes import Write
 from coordsvc.state.znode import Znode
 
@@ -21,6 +24,11 @@ AHEAD_BYTES_MAX: Final = 8 * limits.MIB
 """Of requests in line; what comes behind is not looked at before."""
 OWED_BYTES_MAX: Final = 1 * limits.MIB
 """Of answers to reads, by estimate, behind which a write is begun."""
+
+ALONE: Final = SURVEYS | PLAIN_READS | SET_WATCHES | {numbers.AUTH, numbers.SASL}
+"""Begun when nothing is in line any more."""
+IN_LINE: Final = ANSWERED - ALONE
+"""Reads that may wait between writes."""
 
 _CHILDREN: Final = frozenset({numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 _REPLY_BYTES: Final = 100  # a header and a stat
@@ -85,14 +93,17 @@ class Line:
         self.owed_bytes += len(frame) + _REPLY_BYTES
         if op != numbers.GET_DATA and op not in _CHILDREN:
             return
-        self.owed_bytes += self._longest
+        if self.owed_bytes > OWED_BYTES_MAX:  # no matter by how much
+            return
+        # Of the writes before it the last one makes the data, and each may add a child.
+        self.owed_bytes += self._longest if op == numbers.GET_DATA else self.ahead_bytes
         node = nodes.get(frame[12:-1].decode(errors="replace"))  # between a length and a flag
         if node is None:
             return
         if op == numbers.GET_DATA:
             self.owed_bytes += len(node.data or b"")
         elif node.children:
-            self.owed_bytes += len(node.children) * len(next(iter(node.children)))
+            self.owed_bytes += sum(map(len, node.children))
 
     def _begin(self) -> None:
         self.owed_bytes = self.forced_bytes = self._longest = 0

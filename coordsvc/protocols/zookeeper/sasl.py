@@ -16,7 +16,10 @@ SERVICE: Final = "zookeeper"
 REALM: Final = "zk-sasl-md5"
 RESPONSE_BYTES_MAX: Final = 4_096
 """RFC 2831, 2.1.2: a longer one is invalid."""
-_PART: Final = re.compile(r'\s*([A-Za-z-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|([^",\s]*))\s*(?:,|$)')
+_PART: Final = re.compile(
+    r'\s*([A-Za-z-]+)\s*=\s*(?!\s)(?:"((?:\\.|[^"\\])*)"|([^",\s]*))\s*(?:,|$)'
+)
+"""All blanks behind `=` go to it: else each way to share them around an empty value is tried."""
 
 
 class SaslError(Exception):

@@ -99,7 +99,11 @@ def _count_below(nodes: Mapping[str, Znode], top: Znode) -> Iterator[int | bytes
 def _list_ephemerals(machine: StateMachine, owner: SessionId, prefix: str) -> Iterator[int | bytes]:
     """List the ephemerals of a session whose path starts with a text, in order."""
     session = machine.sessions.by_id.get(owner)
-    own = session.ephemerals if session is not None else {}
-    found = sorted(path for path in own if path.startswith(prefix))
+    own = sorted(session.ephemerals if session is not None else ())
     yield len(own) + 1
-    yield pack_vector([pack_string(path) for path in found])
+    found: list[bytes] = []
+    for at in range(0, len(own), _NODES_PER_STEP):
+        step = own[at : at + _NODES_PER_STEP]
+        found += [pack_string(path) for path in step if path.startswith(prefix)]
+        yield len(step)
+    yield pack_vector(found)

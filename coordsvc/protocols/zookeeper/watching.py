@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, Generic, TypeVar
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Index
 from coordsvc.base.paths import parent_of
 from coordsvc.protocols.zookeeper import numbers
@@ -51,13 +52,13 @@ class OwnWatches(Generic[C]):
         self._table = table
 
     def set(self, path: str, kind: int) -> None:
-        """Set a watch.
+        """Set a watch; none is kept for a path that is too long for any node.
 
         Raises:
             ReadError: the client has as many as one may have.
 
         """
-        if not self._table.add(self._owner, path, kind):
+        if len(path) <= limits.PATH_BYTES_MAX and not self._table.add(self._owner, path, kind):
             raise ReadError(numbers.SYSTEM_ERROR)
 
     def answer(self, op: int, reader: Reader) -> bytes:

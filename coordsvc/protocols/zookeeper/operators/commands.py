@@ -14,7 +14,7 @@ from coordsvc.protocols.zookeeper.operators.facts import (
     ServerFacts,
     short_name_of,
 )
-from coordsvc.protocols.zookeeper.operators.words import by_path
+from coordsvc.protocols.zookeeper.operators.words import by_path, count_paths
 
 Json: TypeAlias = dict[str, object]
 
@@ -193,7 +193,7 @@ def _watch_summary(facts: Facts) -> Json:
     watches = facts.watches()
     return {
         "num_connections": len(watches),
-        "num_paths": len(by_path(watches)),
+        "num_paths": count_paths(watches),
         "num_total_watches": sum(map(len, watches.values())),
     }
 

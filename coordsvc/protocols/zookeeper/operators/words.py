@@ -7,6 +7,7 @@ them. Source: the answers of a ZooKeeper 3.8.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from coordsvc.protocols.zookeeper.operators.facts import (
@@ -133,12 +134,16 @@ def by_path(watches: Mapping[int, Sequence[str]]) -> dict[str, list[int]]:
     return found
 
 
+def count_paths(watches: Mapping[int, Sequence[str]]) -> int:
+    """Return how many paths are watched, without a list for each: monitors ask this often."""
+    return len(set(chain.from_iterable(watches.values())))
+
+
 def _wchs(facts: Facts) -> str:
     watches = facts.watches()
     total = sum(map(len, watches.values()))
     return (
-        f"{len(watches)} connections watching {len(by_path(watches))} paths\n"
-        f"Total watches:{total}\n"
+        f"{len(watches)} connections watching {count_paths(watches)} paths\nTotal watches:{total}\n"
     )
 
 

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from coordsvc.base import limits
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.line import AHEAD_BYTES_MAX, OWED_BYTES_MAX
+from tests.unit.protocols.zookeeper.conftest import OPEN_ACL
 
 LARGE = 500_000
 
@@ -137,3 +138,35 @@ def test_a_multi_read_that_is_refused_for_its_length_has_had_its_turn(guest):
         guest.send(numbers.MULTI_READ, body)
     for _ in range(3):
         assert [each.error for each in guest.hear()] == [numbers.SYSTEM_ERROR]
+
+
+def test_children_that_the_writes_before_add_are_reckoned_with(guest):
+    guest.create("/a")
+    create = records.Create("/a/" + "x" * 1_000, b"", OPEN_ACL, 2, 0)  # sequential
+    for _ in range(200):
+        guest.send(numbers.CREATE, records.pack_create(create, numbers.CREATE))
+        reads(guest, 1, numbers.GET_CHILDREN)
+    answers, _ = turns_of(guest)
+    assert [each.reader.read_int() for each in answers[1::2]] == list(range(1, 201))
+
+
+def test_so_are_long_names_behind_a_short_one(guest):
+    for path in ("/a", "/a/a", *(f"/a/{number:02000}" for number in range(50))):
+        guest.create(path)
+    xids = [write(guest, "/"), *reads(guest, 100, numbers.GET_CHILDREN), write(guest, "/")]
+    assert [each.xid for each in turns_of(guest)[0]] == xids
+
+
+@pytest.mark.parametrize("takes_answers", [True, False])
+def test_who_is_not_listened_to_lives_by_taking_answers(house, guest, takes_answers):
+    guest.create("/a", bytes(LARGE))
+    reads(guest, 30)
+    for _ in range(10):
+        write(guest, "/", bytes(LARGE))
+    guest.talk.congested(not takes_answers)
+    for _ in range(15):
+        assert guest.talk.clogged or not takes_answers
+        house.pass_time(guest.timeout_ms // 10)
+        guest.hear()
+    assert (guest.session in house.machine.sessions.by_id) is takes_answers
+    assert not guest.talk.is_silent(house.now)

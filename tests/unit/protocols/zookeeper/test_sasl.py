@@ -124,3 +124,9 @@ def test_no_bytes_do_more_than_fail(tokens):
         except SaslError:
             break
     assert server.user is None
+
+
+def test_blanks_around_an_empty_value_are_tried_in_one_way(monkeypatch):
+    monkeypatch.setattr(sasl, "RESPONSE_BYTES_MAX", 10**6)  # in each way, these would take hours
+    with pytest.raises(SaslError, match="malformed"):
+        DigestMd5(USERS, NONCE).step(b"a=" + b" " * 900_000 + b'"')

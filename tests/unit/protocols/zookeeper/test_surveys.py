@@ -76,3 +76,15 @@ def test_what_goes_meanwhile_does_no_harm(house, guest, crowd):
 def test_faults_are_told_at_once(guest):
     for body, error in ((pack_string("/no"), numbers.NO_NODE), (b"", numbers.MARSHALLING_ERROR)):
         assert guest.ask(numbers.GET_ALL_CHILDREN_NUMBER, body).error == error
+
+
+def test_many_ephemerals_are_listed_in_several_turns(house, guest, monkeypatch):
+    monkeypatch.setattr(surveys, "NODES_PER_TURN", 10)
+    monkeypatch.setattr(surveys, "_NODES_PER_STEP", 4)
+    paths = [f"/{number}" for number in range(30)]
+    for path in paths:
+        guest.create(path, flags=1)
+    guest.send(numbers.GET_EPHEMERALS, pack_string("/1"))
+    turns, data = turns_until_answered(house, guest)
+    assert turns == 4
+    assert data[24:] == b"".join(pack_string(path) for path in sorted(paths) if path[1] == "1")

@@ -139,3 +139,19 @@ def test_an_event_is_only_for_who_may_read_the_node(house, guest):
 def test_there_is_a_bound(guest, monkeypatch):
     monkeypatch.setattr(limits, "PATH_WATCHES_PER_CONNECTION_MAX", 2)
     assert [add(guest, path, 0).error for path in ("/a", "/b", "/b", "/c")] == [0, 0, 0, -1]
+
+
+@pytest.mark.parametrize(("beyond", "kept"), [(0, 3), (1, 0)])
+def test_no_watch_is_kept_where_no_node_can_be(house, guest, beyond, kept):
+    path = "/" + "x" * (limits.PATH_BYTES_MAX - 1 + beyond)
+    assert guest.exists(path, watch=True).error == numbers.NO_NODE
+    assert add(guest, path, 0).error == numbers.OK
+    assert set_watches(guest, 0, recursive=[path]).error == numbers.OK
+    assert len(house.replica.watches.paths) == kept
+
+
+def test_long_lists_of_watches_are_taken_up_one_in_a_turn(guest):
+    watches = records.SetWatches(0, [], [f"/{number:03000}" for number in range(100)], [], [], [])
+    for _ in range(3):
+        guest.send(numbers.SET_WATCHES, records.pack_set_watches(watches, numbers.SET_WATCHES))
+    assert [len(guest.hear()) for _ in range(3)] == [1, 1, 1]
