@@ -94,12 +94,12 @@ class Connecting:
         options = self._target.options
         self._tls = context_of(options)
         self._name = options.get("name", name)
-        self._session = session
+        self._session = bool(session)  # compiled code takes nothing else for one
         self._session_timeout_ms = ms_of(
             float(options.get("session_timeout", ms_of(session_timeout) / 1000))
         )
         self._timeout_ms = ms_of(float(options["timeout"]) if "timeout" in options else timeout)
-        self._prefer_leader = prefer_leader
+        self._prefer_leader = bool(prefer_leader)
         self._silence_ms = max(2, ms_of(silence))
         self._client: Client | None = None
 

@@ -346,6 +346,7 @@ class TreeClient(SessionClient):
         """Return the changes at `path` from now on, or after the revision `since`.
 
         `children` adds those of direct children coming and going, `recursive` everything below.
+        *Now* is when a server takes the watch up: `async with` waits for that.
         """
         self.check_loop()
         if recursive and children:

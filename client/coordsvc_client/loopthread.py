@@ -6,7 +6,7 @@ import asyncio
 import os
 import sys
 import threading
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from typing import TypeVar
 
@@ -28,11 +28,22 @@ class LoopThread:
 
     def _run(self) -> None:
         asyncio.set_event_loop(self.loop)
-        self.loop.run_forever()
+        while not self._run_until_stopped():
+            pass
         left = asyncio.all_tasks(self.loop)  # other threads wait for them
         for task in left:
             task.cancel()
         self.loop.run_until_complete(asyncio.gather(*left, return_exceptions=True))
+
+    def _run_until_stopped(self) -> bool:
+        """Run the loop; False if a callback wanted to exit, which would end just this thread."""
+        try:
+            self.loop.run_forever()
+        except (SystemExit, KeyboardInterrupt) as error:
+            text = "a callback of the blocking client cannot end the program: tell the main thread"
+            self.loop.call_exception_handler({"message": text, "exception": error})
+            return self._stopped
+        return True
 
     @property
     def is_gone(self) -> bool:
@@ -64,17 +75,44 @@ class LoopThread:
         except (RuntimeError, Closed):
             coroutine.close()
             raise
-        with self._submitting:
-            if self._stopped:
-                coroutine.close()
-                raise Closed("the client has been closed")
-            future: Future[T] = asyncio.run_coroutine_threadsafe(coroutine, self.loop)
+        future: Future[T] | None = None
         try:
+            future = self._hand_over(coroutine)
             return future.result()
         except CancelledError:
             raise Closed("the client has been closed") from None
         except BaseException:
-            future.cancel()
+            if future is None or not future.done():  # None: it may be on its way all the same
+                self.post(_cancel(coroutine))
+            raise
+
+    def _hand_over(self, coroutine: Coroutine[object, object, T]) -> Future[T]:
+        with self._submitting:
+            if self._stopped:
+                coroutine.close()
+                raise Closed("the client has been closed")
+            return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
+
+    def take(
+        self,
+        get: Callable[[], Coroutine[object, object, T]],
+        give_back: Callable[[T], Coroutine[object, object, object]],
+    ) -> T:
+        """Get something as `call` does; if that is interrupted just as it is had, give it back."""
+        had: list[T] = []
+
+        async def taking() -> T:
+            had.append(await get())
+            return had[0]
+
+        async def giving_back() -> None:
+            for each in had:
+                await give_back(each)
+
+        try:
+            return self.call(taking())
+        except BaseException:
+            self.post(giving_back())
             raise
 
     def post(self, coroutine: Coroutine[object, object, object]) -> None:
@@ -104,3 +142,12 @@ class LoopThread:
         self.loop.call_soon_threadsafe(self.loop.stop)
         self._thread.join()
         self.loop.close()
+
+
+async def _cancel(coroutine: Coroutine[object, object, object]) -> None:
+    """Cancel the task of a coroutine, which by now has begun if it was handed over at all."""
+    for task in asyncio.all_tasks():
+        if task.get_coro() is coroutine:
+            task.cancel()
+            return
+    coroutine.close()

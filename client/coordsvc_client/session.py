@@ -13,6 +13,7 @@ from coordsvc_client.chroot import Chroot
 from coordsvc_client.conversation import State
 from coordsvc_client.endpoints import Address
 from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, error_for
+from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
@@ -47,8 +48,7 @@ class SessionClient:
         self._state_queues: set[asyncio.Queue[State | None]] = set()
         self._closed = False
         self._closer: asyncio.Task[object] | None = None
-        self._interrupts = 0  # those of the closer, put off until he is done
-        self._stopping: list[asyncio.Task[object]] = []  # interrupted, and not done yet
+        self._stopping: list[Interruption] = []  # not done yet; those of the closer wait for him
         self._stopped = asyncio.Event()
 
     # The session.
@@ -177,7 +177,7 @@ class SessionClient:
         """Wait for the tasks that were interrupted; not for long, nor for the one that closes."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_MS / 1000):
-                while any(task is not self._closer for task in self._stopping):
+                while any(each.task is not self._closer for each in self._stopping):
                     self._stopped.clear()
                     await self._stopped.wait()
 
@@ -186,24 +186,25 @@ class SessionClient:
         self._conversation.claims.lose_session()
         self._conversation.requests.fail_all(codes.STOPPING, "the client has been closed")
         closer, self._closer = self._closer, None
-        if closer is not None:
-            for _ in range(self._interrupts):
-                closer.cancel()
+        for each in self._stopping:
+            if each.task is closer:
+                each.begin()
 
-    def interrupt(self, task: asyncio.Task[object]) -> None:
+    def interrupt(self, task: asyncio.Task[object]) -> Interruption:
         """Cancel a task that relied on the session; if it is closing this client, after that.
 
         `stopped` is to be called when the task does so no more.
         """
-        self._stopping.append(task)
-        if task is self._closer:
-            self._interrupts += 1
-        else:
-            task.cancel()
+        interruption = Interruption(task)
+        self._stopping.append(interruption)
+        if task is not self._closer:
+            interruption.begin()
+        return interruption
 
-    def stopped(self, task: asyncio.Task[object]) -> None:
+    def stopped(self, interruption: Interruption) -> None:
         """Note that what a task was interrupted for has ended."""
-        self._stopping.remove(task)
+        interruption.end()
+        self._stopping.remove(interruption)
         self._stopped.set()
 
     # Requests.

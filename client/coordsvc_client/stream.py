@@ -35,7 +35,7 @@ class _Buffer:
         """Of those who wait for something to look at. An `asyncio.Event` would cost each event a
         coroutine more, and before Python 3.12 a system call."""
         self.settled = asyncio.Event()
-        """Set once a server has taken the watch up, or it has failed."""
+        """Set once a server has taken the watch up, or it has failed or was closed."""
 
     def start(self, *, since: int, resync: bool) -> None:
         """Set the watch up."""
@@ -164,6 +164,7 @@ class WatchStream:
         self._finalizer.detach()
         self._buffer.stop()
         self._buffer.events.clear()
+        self._buffer.settled.set()
         self._buffer.wake()
 
     def client_closed(self) -> None:

@@ -9,8 +9,8 @@
 An event loop runs in a thread of its own, so heartbeats go on while the caller computes or
 sleeps. One thing is different: a thread cannot be cancelled from outside. A lock that is lost
 does not interrupt the body. Ask `held.lost`, call `held.check()` before each step, or pass
-`on_lost=`, which is called in the loop's thread and so cannot call this client. Leaving the body
-of a lost lock raises `LockLost`. The fencing token protects what checks it, here as there.
+`on_lost=`, which is called in the loop's thread and so can neither call this client nor exit.
+Leaving the body of a lost lock raises `LockLost`. The fencing token protects what checks it.
 """
 
 from __future__ import annotations
@@ -99,12 +99,7 @@ class Lock:
 
     def __enter__(self) -> Held:
         """Wait for the lock."""
-        had: list[locks.Held] = []
-        try:
-            held = Held(self._thread, self._thread.call(self._enter(had)))
-        except BaseException:
-            self._thread.post(self._give_back(had))  # it may have been had at that very moment
-            raise
+        held = Held(self._thread, self._thread.take(self._enter, locks.Held.release))
         self._bodies.append((threading.get_ident(), held))
         return held
 
@@ -129,17 +124,12 @@ class Lock:
         self._bodies.remove(body)
         return body[1]
 
-    async def _enter(self, had: list[locks.Held]) -> locks.Held:
+    async def _enter(self) -> locks.Held:
         held = await self._acquire()
-        had.append(held)
         held.has_body = True
         if self._on_lost is not None:
             held.on_lost(self._on_lost)
         return held
-
-    async def _give_back(self, had: list[locks.Held]) -> None:
-        for held in had:
-            await held.release()
 
 
 class Transaction:
@@ -436,7 +426,7 @@ class Joined:
 
     def __enter__(self) -> Self:
         """Announce the member."""
-        self._thread.call(self._membership.__aenter__())
+        self._thread.take(self._membership.__aenter__, lambda me: me.__aexit__(None, None, None))
         return self
 
     def __exit__(

@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
+from functools import partial
 from types import TracebackType
 
 from coordsvc_client.chroot import join
@@ -19,7 +20,7 @@ from coordsvc_client.errors import CoordError, NodeExists, NoNode
 from coordsvc_client.model import Data, Node, Seconds, bytes_of
 from coordsvc_client.recipes.following import PAUSE_S, follow_children
 from coordsvc_client.recipes.lock import Held, Lock, acquire
-from coordsvc_client.recipes.parting import take_back
+from coordsvc_client.recipes.parting import take_back, take_back_unchanged
 
 LEADER = "leader"
 NOTE_MAX = 200
@@ -76,11 +77,12 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
     held.at_end(lambda: take_back(client, node, guard=held))
     while True:
         try:
-            await client.create(node, value, ephemeral=True, guard=held)
+            said = await client.create(node, value, ephemeral=True, guard=held)
         except NodeExists:  # of a leader whose lock was broken; the token permits to go on
             with contextlib.suppress(NoNode):
                 await client.delete(node, guard=held)
-        else:
+        else:  # the token of a broken lock takes nothing back, and observers wait for that
+            held.on_lost(partial(take_back_unchanged, client, said))
             return
 
 

@@ -21,6 +21,7 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
+from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
@@ -215,7 +216,8 @@ class Lock:
 
     The body never starts without the lock. If the lock is lost the body is cancelled, strictly
     before the session's lease can end at the servers, and the statement raises `LockLost`. A
-    cancellation from outside stays a `CancelledError`.
+    cancellation from outside stays a `CancelledError`. What is cancelled is the task that entered,
+    and again every five seconds until it has left.
     """
 
     def __init__(
@@ -238,7 +240,7 @@ class Lock:
         """The lock, once it was acquired."""
         self._task: asyncio.Task[object] | None = None
         self._cancelling = 0
-        self._interrupted = False
+        self._interruption: Interruption | None = None
 
     async def __aenter__(self) -> Held:
         """Wait for the lock."""
@@ -270,16 +272,16 @@ class Lock:
         assert held is not None
         assert task is not None
         await held.release()  # after which nothing interrupts any more
-        if self._interrupted:
+        if self._interruption is not None:
+            self._client.stopped(self._interruption)
             await self._end_interruption(held, task, exc)
         elif exc is None and not held.released:
-            raise LockLost("it was lost at the end of the body", path=self.path, token=held.token)
+            raise LockLost("it was lost before the body ended", path=self.path, token=held.token)
 
     async def _end_interruption(
         self, held: Held, task: asyncio.Task[object], exc: BaseException | None
     ) -> None:
         """Make `LockLost` of the cancellation that was ours."""
-        self._client.stopped(task)
         _LOST[task] -= 1
         pending = await self._pending_cancellation()
         others = task.uncancel() > self._cancelling
@@ -298,9 +300,13 @@ class Lock:
 
     def _interrupt(self) -> None:
         assert self._task is not None
-        self._interrupted = True
+        if self._task.done():
+            raise RuntimeError(
+                f"the lock {self.path} is lost and nothing can be cancelled: the task that entered "
+                "it has ended. Enter a lock in the task of its body; bound the wait by `wait=`"
+            )
         _LOST[self._task] = _LOST.get(self._task, 0) + 1
-        self._client.interrupt(self._task)
+        self._interruption = self._client.interrupt(self._task)
 
     async def _pending_cancellation(self) -> BaseException | None:
         """Take the cancellation that has not reached the body any more."""

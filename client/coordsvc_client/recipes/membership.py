@@ -12,7 +12,7 @@ from typing import Self, TypeAlias
 from coordsvc_client.chroot import join
 from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import State
-from coordsvc_client.errors import BadRequest, CoordError, NodeExists, NoNode, Timeout
+from coordsvc_client.errors import BadRequest, CoordError, NodeExists, NoNode, Timeout, TooLarge
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
 from coordsvc_client.recipes.parting import leave, take_back
@@ -70,7 +70,7 @@ class Membership:
             )
         self.path = path
         self._client = client
-        self._data = encode_member(data)
+        self._data = self._accepted = encode_member(data)
         self._name = name
         self._node: Node | None = None
         self._session_changed = asyncio.Event()
@@ -83,18 +83,28 @@ class Membership:
         return self._node.name
 
     async def set(self, data: MemberData) -> None:
-        """Announce something else."""
-        self._data = encode_member(data)
+        """Announce something else. What is too large leaves the member as it was."""
+        self._data = wanted = encode_member(data)
         node = self._node
         if node is None or node.owner != self._client.session:
             return  # coming back announces it
         try:
-            await self._client.set(node.path, self._data)
+            await self._client.set(node.path, wanted)
         except NoNode:
             pass
+        except TooLarge:
+            self._give_up(wanted)
+            raise
         except CoordError:
             if node.owner == self._client.session:
                 raise
+        else:
+            self._accepted = wanted
+
+    def _give_up(self, data: bytes) -> None:
+        """Do not try to come back with what no server takes."""
+        if self._data is data:
+            self._data = self._accepted
 
     async def __aenter__(self) -> Self:
         """Announce the member."""
@@ -141,7 +151,11 @@ class Membership:
                     await self._outlast(path)
                 elif refusals > 2:  # somebody else was faster, so he lives
                     raise
+            except TooLarge:
+                self._give_up(data)
+                raise
             else:
+                self._accepted = data
                 if self._data is not data:  # `set` was called meanwhile
                     await self.set(self._data)
                 return
@@ -214,7 +228,11 @@ class Membership:
                 continue  # the connection changed once more while it came back
             try:
                 await self._announce()
-            except CoordError:
+            except CoordError as error:
+                if isinstance(error, TooLarge):  # it was set while away: no caller has heard
+                    asyncio.get_running_loop().call_exception_handler(
+                        {"message": "a member keeps its earlier data", "exception": error}
+                    )
                 await asyncio.sleep(PAUSE_S)
                 self._session_changed.set()
 

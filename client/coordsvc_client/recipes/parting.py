@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 
 from coordsvc_client.client import TreeClient
-from coordsvc_client.model import Fence
+from coordsvc_client.model import Fence, Node
 from coordsvc_client.requests import Done, ignore
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import ops
@@ -24,6 +24,14 @@ def take_back(
     inner = client.chroot.inner
     guards = [] if guard is None else [[inner(guard.path), guard.token]]
     client.submit(ops.DELETE, (inner(path), -1, False, guards), done, timeout_ms=NEVER)
+
+
+def take_back_unchanged(client: TreeClient, node: Node) -> None:
+    """Delete a node as `take_back` does, unless it was set or made anew since."""
+    if not client.is_closed:
+        path = client.chroot.inner(node.path)
+        check, delete = [ops.CHECK_MZXID, path, node.mzxid], [ops.DELETE, path, -1, False, []]
+        client.submit(ops.TXN, ([check], [delete], []), ignore, timeout_ms=NEVER)
 
 
 async def leave(client: TreeClient, path: str) -> None:

@@ -261,6 +261,9 @@ class FakeCluster:
         return codes.OK, 1
 
     def do_txn(self, session, conditions, then, otherwise):
+        for op, path, *args in conditions:
+            if op == ops.CHECK_MZXID and (path not in self.tree or self.tree[path][1][1] > args[0]):
+                return codes.OK, [False, []]
         results = []
         for op, *args in then:
             results.append(list(getattr(self, "do_" + ops.NAMES[op])(session, *args)))

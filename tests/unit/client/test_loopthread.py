@@ -123,3 +123,33 @@ print("end")
         check=False,
     )
     assert (done.returncode, done.stdout, done.stderr) == (0, "end\n", "")
+
+
+def test_a_callback_that_wants_to_exit_does_not_end_the_thread():
+    thread, reported = LoopThread(), []
+    thread.loop.set_exception_handler(lambda _, what: reported.append(what))
+    thread.loop.call_soon_threadsafe(sys.exit, 1)
+    asyncio.run_coroutine_threadsafe(asyncio.sleep(0.01), thread.loop).result(10)
+    thread.stop()
+    assert "cannot end the program" in reported[0]["message"]
+
+
+@pytest.mark.parametrize("handed_over", [True, False])
+def test_an_interruption_while_a_call_is_handed_over_leaves_nothing_running(
+    monkeypatch, handed_over
+):
+    thread, hand_over = LoopThread(), asyncio.run_coroutine_threadsafe
+
+    def interrupted(coroutine, loop):
+        monkeypatch.undo()
+        if handed_over:
+            hand_over(coroutine, loop)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(asyncio, "run_coroutine_threadsafe", interrupted)
+    waiting = asyncio.sleep(1_000)
+    with pytest.raises(KeyboardInterrupt):
+        thread.call(waiting)
+    thread.call(asyncio.sleep(0.01))
+    assert waiting.cr_frame is None
+    thread.stop()

@@ -119,3 +119,16 @@ async def test_events_that_come_together_wake_who_waits_once():
         for path in ("/a", "/b"):
             events._buffer.deliver(ops.CREATED, path, 9, None, None)
         assert [(await first).path, (await anext(events)).path] == ["/a", "/b"]
+
+
+@virtual
+async def test_closing_a_stream_ends_the_wait_for_a_server_that_takes_it_up():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        cluster.intercept = lambda _pipe, request: request[0] == ops.WATCH
+        events = c.watch("/")
+        entering = asyncio.create_task(events.__aenter__())
+        await asyncio.sleep(0.1)
+        await events.aclose()
+        async with asyncio.timeout(1):
+            assert [event async for event in await entering] == []

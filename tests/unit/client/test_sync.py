@@ -6,7 +6,7 @@ import pytest
 
 from coordsvc_client import BadRequest, LockLost, LockNotAcquired, NoNode, State, Timeout, sync
 from coordsvc_client.wire import codes, ops
-from tests.unit.fakeserver import STAT
+from tests.unit.fakeserver import SESSION, STAT
 
 
 def test_the_blocking_client_has_the_same_names(server):
@@ -225,3 +225,21 @@ def test_a_lost_lock_is_given_back_when_its_body_has_ended(server):
             assert server.asked(ops.RELEASE) == []
         c.put("/behind", b"")
         assert server.asked(ops.RELEASE) == [["/l", 11]]
+
+
+def test_an_interruption_just_when_a_member_has_joined_takes_it_back(server):
+    server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
+    server.answers |= {ops.DELETE: (codes.OK, 1), ops.STAT: (codes.NO_NODE, None)}
+    with sync.connect(server.endpoint) as c:
+        call = c._thread.call
+
+        def interrupted(coroutine):
+            call(coroutine)
+            raise KeyboardInterrupt
+
+        c._thread.call = interrupted
+        with pytest.raises(KeyboardInterrupt), c.join("/g", name="me"):
+            pytest.fail("it was interrupted before")
+        c._thread.call = call
+        assert c.exists("/") is None
+        assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]

@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from coordsvc_client import BadRequest, NodeExists
+from coordsvc_client import BadRequest, NodeExists, TooLarge
 from coordsvc_client.wire import ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -301,3 +301,26 @@ async def test_who_gives_up_joining_while_he_announces_something_else_is_no_memb
             await joining
         await asyncio.sleep(1)
         assert [path for path in cluster.tree if path.startswith("/web/")] == []
+
+
+@pytest.mark.parametrize("away", [False, True])
+@virtual
+async def test_data_that_is_too_large_does_not_keep_a_member_from_coming_back(away):
+    cluster, reported = FakeCluster(), []
+    asyncio.get_running_loop().set_exception_handler(lambda _, what: reported.append(what))
+    async with await cluster.connect() as c, c.join("/web", b"first", name="me") as me:
+        await me.set(b"fits")
+        if not away:
+            with pytest.raises(TooLarge):
+                await me.set(bytes(5_000_000))
+        cluster.expire(c.session)
+        cluster.drop()
+        if away:
+            cluster.intercept = lambda _pipe, request: request[0] == ops.CREATE
+            await asyncio.sleep(1)
+            await me.set(bytes(5_000_000))
+            cluster.intercept = None
+            cluster.drop()
+        await asyncio.sleep(5)
+        assert cluster.tree["/web/me"][0] == b"fits"
+        assert len(reported) == away

@@ -1,6 +1,6 @@
 import asyncio
 
-from coordsvc_client.recipes.parting import leave, take_back
+from coordsvc_client.recipes.parting import leave, take_back, take_back_unchanged
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -45,3 +45,18 @@ async def test_with_a_closed_client_there_is_nothing_to_take_back():
         await leave(c, "/me")
     take_back(c, "/me")
     assert not c.link.conversation.requests.open
+
+
+@virtual
+async def test_a_node_that_was_made_anew_is_not_taken_back():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        old = await c.create("/a")
+        await c.delete("/a")
+        new = await c.create("/a")
+        take_back_unchanged(c, old)
+        await asyncio.sleep(1)
+        assert "/a" in cluster.tree
+        take_back_unchanged(c, new)
+        await asyncio.sleep(1)
+        assert "/a" not in cluster.tree

@@ -1,0 +1,87 @@
+"""A task that is interrupted ends, and has the time to clean up."""
+
+import asyncio
+import contextlib
+
+import pytest
+
+from coordsvc_client.interruption import AGAIN_S, Interruption
+from tests.unit.client.virtual_loop import virtual
+
+
+async def steps(count):
+    for _ in range(count):
+        await asyncio.sleep(0)
+
+
+def later(count):
+    """Return a future that is done after so many turns of the loop."""
+    return asyncio.ensure_future(steps(count))
+
+
+@pytest.mark.parametrize("moment", range(1, 9))
+@pytest.mark.parametrize("length", range(4))
+@pytest.mark.parametrize("timeout", [10, None])
+@pytest.mark.parametrize("work", [steps, later])
+@virtual
+async def test_a_loop_of_wait_for_ends_at_once_and_cleans_up(work, timeout, length, moment):
+    done, cleaned = [], []
+
+    async def body():
+        try:
+            for _ in range(100):
+                await asyncio.wait_for(work(length), timeout)
+                await steps(timeout is None)
+                done.append(1)
+        finally:
+            await asyncio.wait_for(asyncio.sleep(AGAIN_S / 2), 10)
+            cleaned.append(1)
+
+    task = asyncio.create_task(body())
+    await steps(moment)
+    before = len(done)
+    Interruption(task).begin()
+    await asyncio.wait([task])
+    assert task.cancelled()
+    assert len(done) <= before + 1
+    assert cleaned
+    assert task.cancelling() == 1
+
+
+@virtual
+async def test_who_goes_on_is_cancelled_again_until_it_is_over():
+    loop, moments = asyncio.get_running_loop(), []
+
+    async def body():
+        while len(moments) < 3:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(1_000)
+            moments.append(loop.time() - start)
+        interruption.end()
+        await asyncio.sleep(1_000)
+        return asyncio.current_task().cancelling()
+
+    task = asyncio.create_task(body())
+    await steps(1)
+    start, interruption = loop.time(), Interruption(task)
+    interruption.begin()
+    interruption.begin()
+    assert await task == 1
+    assert moments == pytest.approx([0, AGAIN_S, 2 * AGAIN_S], abs=0.01)
+
+
+@pytest.mark.parametrize("moment", range(1, 5))
+@virtual
+async def test_nothing_comes_behind_the_end(moment):
+    async def body():
+        with contextlib.suppress(asyncio.CancelledError):
+            while not asyncio.current_task().cancelling():
+                await asyncio.wait_for(steps(0), 10)
+        interruption.end()
+        await asyncio.sleep(1_000)
+
+    task = asyncio.create_task(body())
+    await steps(moment)
+    interruption = Interruption(task)
+    interruption.begin()
+    await task
