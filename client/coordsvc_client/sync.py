@@ -79,6 +79,10 @@ class Held:
         """Give the lock back."""
         self._thread.finish(self._held.release())
 
+    def release_soon(self) -> None:
+        """Give the lock back without waiting for that."""
+        self._thread.post(self._held.release())
+
 
 class Lock:
     """`with client.lock(path) as held:`; the body starts only with the lock.
@@ -111,9 +115,13 @@ class Lock:
     ) -> None:
         """Give the lock back, or tell that it was lost."""
         held = self._leave()
-        lost = held.lost and not held.released
-        with contextlib.suppress(Closed):  # then the end of the session has given it back
-            held.release()
+        try:
+            lost = held.lost and not held.released
+            with contextlib.suppress(Closed):  # then the end of the session has given it back
+                held.release()
+        except BaseException:
+            held.release_soon()  # an interruption may have come before it was on its way
+            raise
         if lost and exc is None:
             raise LockLost("it was lost during the body", path=held.path, token=held.token)
 

@@ -133,6 +133,20 @@ def test_an_interruption_just_when_the_lock_was_had_gives_it_back(server):
         assert server.asked(ops.RELEASE) == [["/l", 11]]
 
 
+def test_so_does_one_just_before_it_is_given_back(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 11, 12, 0])
+    server.answers |= {ops.RELEASE: (codes.OK, True), ops.STAT: (codes.NO_NODE, None)}
+
+    def interrupted():
+        raise KeyboardInterrupt
+
+    with sync.connect(server.endpoint) as c:
+        with pytest.raises(KeyboardInterrupt), c.lock("/l") as held:
+            held.release = interrupted
+        assert c.exists("/") is None
+        assert server.asked(ops.RELEASE) == [["/l", 11]]
+
+
 def test_a_callback_that_would_wait_for_its_own_thread_is_told_so(server):
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
     server.answers |= {ops.RELEASE: (codes.OK, True), ops.STAT: (codes.NO_NODE, None)}
