@@ -82,7 +82,7 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
             with contextlib.suppress(NoNode):
                 await client.delete(node, guard=held)
         else:  # the token of a broken lock takes nothing back, and observers wait for that
-            held.on_lost(partial(take_back_unchanged, client, said))
+            held.at_end(partial(take_back_unchanged, client, said))
             return
 
 

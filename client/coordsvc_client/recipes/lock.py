@@ -83,7 +83,10 @@ class Held:
 
     def at_end(self, listener: LostListener) -> None:
         """Call `listener` once: when the lock is lost, or just before it is given back."""
-        self._at_end.append(listener)
+        if self._lost:
+            listener()
+        else:
+            self._at_end.append(listener)
 
     async def release(self) -> None:
         """Give the lock back. Cancelled or not, the server will hear of it.

@@ -40,8 +40,10 @@ async def test_a_loop_of_wait_for_ends_at_once_and_cleans_up(work, timeout, leng
     task = asyncio.create_task(body())
     await steps(moment)
     before = len(done)
-    Interruption(task).begin()
+    interruption = Interruption(task)
+    interruption.begin()
     await asyncio.wait([task])
+    interruption.end()
     assert task.cancelled()
     assert len(done) <= before + 1
     assert cleaned
@@ -85,3 +87,79 @@ async def test_nothing_comes_behind_the_end(moment):
     interruption = Interruption(task)
     interruption.begin()
     await task
+
+
+@virtual
+async def test_what_wait_for_waits_for_has_its_time_to_clean_up_too():
+    cleaned = []
+
+    async def work():
+        try:
+            await asyncio.sleep(1_000)
+        finally:
+            await asyncio.sleep(AGAIN_S / 2)
+            cleaned.append(1)
+
+    task = asyncio.create_task(asyncio.wait_for(work(), 100))
+    await asyncio.sleep(1)
+    Interruption(task).begin()
+    await asyncio.wait([task])
+    assert cleaned
+
+
+@pytest.mark.parametrize("moment", range(1, 5))
+@virtual
+async def test_so_has_a_task_that_is_waited_for_behind_a_dropped_cancellation(moment):
+    cleaned = []
+
+    async def work():
+        try:
+            await asyncio.sleep(1_000)
+        finally:
+            await asyncio.sleep(1)
+            cleaned.append(1)
+
+    async def body():
+        try:
+            while not task.cancelling():
+                await asyncio.wait_for(steps(0), 10)
+        except asyncio.CancelledError:  # where `wait_for` drops none
+            worker.cancel()
+        await asyncio.wait_for(worker, 100)
+
+    worker, task = asyncio.create_task(work()), asyncio.create_task(body())
+    await steps(moment)
+    Interruption(task).begin()
+    await asyncio.wait([task, worker])
+    assert cleaned
+
+
+@virtual
+async def test_a_task_may_interrupt_itself():
+    done = []
+
+    async def body():
+        Interruption(asyncio.current_task()).begin()
+        for _ in range(100):
+            await asyncio.wait_for(steps(0), 10)
+            done.append(1)
+
+    await asyncio.wait([asyncio.create_task(body())])
+    assert len(done) <= 1
+
+
+@virtual
+async def test_a_later_cancellation_is_counted_so_that_no_timeout_takes_it_for_its_own():
+    counts = []
+
+    async def body():
+        for _ in range(2):
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(1_000)
+            counts.append(task.cancelling())
+
+    task = asyncio.create_task(body())
+    await steps(1)
+    Interruption(task).begin()
+    await task
+    assert counts == [1, 2]

@@ -2,7 +2,7 @@ import asyncio
 import multiprocessing
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
 
@@ -148,6 +148,21 @@ def test_an_interruption_while_a_call_is_handed_over_leaves_nothing_running(
 
     monkeypatch.setattr(asyncio, "run_coroutine_threadsafe", interrupted)
     waiting = asyncio.sleep(1_000)
+    with pytest.raises(KeyboardInterrupt):
+        thread.call(waiting)
+    thread.call(asyncio.sleep(0.01))
+    assert waiting.cr_frame is None
+    thread.stop()
+
+
+def test_so_does_one_while_its_answer_is_waited_for(monkeypatch):
+    thread, waiting = LoopThread(), asyncio.sleep(1_000)
+
+    def interrupted(_future):
+        monkeypatch.undo()
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Future, "result", interrupted)
     with pytest.raises(KeyboardInterrupt):
         thread.call(waiting)
     thread.call(asyncio.sleep(0.01))

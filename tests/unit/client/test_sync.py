@@ -107,7 +107,8 @@ def test_a_leader_takes_its_announcement_back_before_the_lock(server):
             assert term.token == 9
             assert server.asked(ops.CREATE)[0][:2] == ["/e/leader", b"me"]
             assert server.asked(ops.DELETE) == []
-        assert [request[0] for request in server.requests][-2:] == [ops.DELETE, ops.RELEASE]
+        asked = [request[0] for request in server.requests]
+        assert asked[-3:] == [ops.DELETE, ops.TXN, ops.RELEASE]
 
 
 def test_connecting_in_vain_ends_the_thread():

@@ -171,13 +171,18 @@ async def test_who_observes_goes_on_when_the_election_itself_has_gone():
         await leading
 
 
+@pytest.mark.parametrize("resigns_unaware", [False, True])
 @virtual
-async def test_observers_hear_that_nobody_leads_when_the_lock_was_broken():
+async def test_observers_hear_that_nobody_leads_when_the_lock_was_broken(resigns_unaware):
     cluster = FakeCluster()
     async with await cluster.connect() as a, await cluster.connect() as b:
         held = await a.election("/e", value=b"A").win()
         async with contextlib.aclosing(b.election("/e").observe()) as leaders:
             assert await anext(leaders) == Leader(b"A", held.token)
-            await b.break_lock("/e", note="")
+            if resigns_unaware:
+                cluster.do_break(b.session, "/e", "")
+                await held.release()
+            else:
+                await b.break_lock("/e", note="")
             async with asyncio.timeout(60):
                 assert await anext(leaders) is None

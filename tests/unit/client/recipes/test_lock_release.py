@@ -8,6 +8,7 @@ import pytest
 
 from coordsvc_client import LockLost
 from coordsvc_client.claims import Claim
+from coordsvc_client.recipes.lock import acquire
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -61,3 +62,14 @@ async def test_a_release_from_another_event_loop_leaves_the_lock_guarded():
                 cluster.expire(c.session)
                 cluster.drop()
                 await asyncio.sleep(1_000)
+
+
+@virtual
+async def test_who_asks_for_the_end_of_a_lock_that_is_lost_hears_at_once():
+    cluster, heard = FakeCluster(), []
+    async with await cluster.connect() as c:
+        held = await acquire(c, "/l")
+        await c.break_lock("/l", note="")
+        await asyncio.sleep(1)
+        held.at_end(lambda: heard.append(1))
+        assert heard == [1]

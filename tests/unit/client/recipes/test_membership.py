@@ -324,3 +324,23 @@ async def test_data_that_is_too_large_does_not_keep_a_member_from_coming_back(aw
         await asyncio.sleep(5)
         assert cluster.tree["/web/me"][0] == b"fits"
         assert len(reported) == away
+
+
+@virtual
+async def test_nor_does_it_when_it_was_set_before_the_member_was_announced():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        me = c.join("/web", b"first", name="me")
+        await me.set(bytes(5_000_000))
+        with pytest.raises(TooLarge):
+            await me.__aenter__()
+        async with me:
+            assert cluster.tree["/web/me"][0] == b"first"
+        await me.set(b"second")
+        async with me:
+            with pytest.raises(TooLarge):
+                await me.set(bytes(5_000_000))
+            cluster.expire(c.session)
+            cluster.drop()
+            await asyncio.sleep(5)
+            assert cluster.tree["/web/me"][0] == b"second"
