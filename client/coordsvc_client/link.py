@@ -198,6 +198,7 @@ class Link:
         await asyncio.wait(tasks)  # to await each would take our own cancellation for theirs
         if self._timer is not None:
             self._timer.cancel()
+            self._timer, self._timer_at = None, 0
 
     def submit(
         self,
@@ -292,7 +293,7 @@ class Link:
             self._learn_servers()
         if self._prefer_leader and conversation.leader != conversation.node:
             self._follow_leader()
-        if conversation.silence.is_silent and self._escape is None:
+        if conversation.silence.is_silent and (self._escape is None or self._escape.done()):
             self._escape = self._loop.create_task(self._flee(wire), name="coordsvc-escape")
 
     def _set_timer(self) -> None:
@@ -300,12 +301,15 @@ class Link:
             return  # closed, and nobody waits for anything
         now = self.clock()  # callbacks may have taken their time
         due = min(self.conversation.deadline(), now + WAKE_MS_MAX)
+        delay_s = max(due - now, 1) / 1000
         if self._timer is not None:
-            if self._timer_at <= due and self._timer_at > now:
+            # Never put off: in a busy loop it would not run at all. After the machine has slept
+            # it is late by our clock, though not by the loop's, and is brought forward.
+            if now < self._timer_at <= due or self._timer.when() <= self._loop.time() + delay_s:
                 return
             self._timer.cancel()
         self._timer_at = due
-        self._timer = self._loop.call_later(max(due - now, 1) / 1000, self._wake)
+        self._timer = self._loop.call_later(delay_s, self._wake)
 
     def _wake(self) -> None:
         self._timer, self._timer_at = None, 0
@@ -452,18 +456,15 @@ class Link:
 
     async def _flee(self, left: Wire) -> None:
         """Greet other servers in turn while this one is silent; go to the first that answers."""
-        try:
-            while self._wire is left and self.conversation.silence.is_silent:
-                address = None if self.address is None else self._endpoints.other(self.address)
-                if address is None:
-                    return
-                found = await self._greeted(address)
-                if found is not None and self._wire is left:
-                    self._switch(found, address)
-                    return
-                await asyncio.sleep(ESCAPE_PAUSE_S)
-        finally:
-            self._escape = None
+        while self._wire is left and self.conversation.silence.is_silent:
+            address = None if self.address is None else self._endpoints.other(self.address)
+            if address is None:
+                return
+            found = await self._greeted(address)
+            if found is not None and self._wire is left:
+                self._switch(found, address)
+                return
+            await asyncio.sleep(ESCAPE_PAUSE_S)
 
     async def _greeted(self, address: Address) -> Wire | None:
         """Return a connection on which a server has let us in, while the old one stays silent."""
