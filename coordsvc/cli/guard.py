@@ -13,10 +13,12 @@ import os
 import signal
 import socket
 import subprocess
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import product
 from types import FrameType
 from typing import Final
 
+from coordsvc.cli.descendants import with_descendants
 from coordsvc_client.blocking import Connection
 from coordsvc_client.claims import Claim, ClaimState
 from coordsvc_client.clock import clock_ms
@@ -25,16 +27,19 @@ from coordsvc_client.silence import NEVER
 GRACE_MS: Final = 5_000
 """Between SIGTERM and SIGKILL; at most a third of the session's timeout."""
 FORWARDED: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
-CAUGHT: Final = (*FORWARDED, signal.SIGTSTP, signal.SIGCHLD)
-"""SIGTSTP (Ctrl-Z) does nothing: stopped, we could neither renew the lease nor end the child."""
+STOPS_OF_TERMINAL: Final = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+"""Ctrl-Z, and what we get when a pager behind us in a pipeline wants the terminal."""
+CAUGHT: Final = (*FORWARDED, *STOPS_OF_TERMINAL, signal.SIGCHLD)
+"""The stops do nothing: stopped, we could neither renew the lease nor end the child."""
 HEIR: Final = """
-read -r child && ! read -r _ && {
-  kill -TERM "-$child"; kill -CONT "-$child"; sleep "$1"; kill -KILL "-$child"
+read -r child && {
+  grace=$1; while read -r _; do grace=0; done
+  kill -TERM "-$child"; kill -CONT "-$child"; sleep "$grace"; kill -KILL "-$child"
 }
 """
-"""What ends the child if we cannot: its input ends when we do, however that comes about."""
+"""What ends the child if we cannot: its input ends when we do, however that comes about. A second
+line says that the grace has begun already."""
 STDIN: Final = 0
-STOPS_OF_TERMINAL: Final = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 
 
 class CannotRunError(Exception):
@@ -63,6 +68,8 @@ class GuardedChild:
         self._grace_ms = min(GRACE_MS, connection.conversation.lease.timeout_ms // 3)
         self._kill_at = NEVER
         self._forward: list[int] = []
+        self._to_heir: int | None = None
+        self._groups: set[int] = set()  # of the child and of what it has started
         self._command = command
         self._environment = {**os.environ, **environment}
 
@@ -76,32 +83,33 @@ class GuardedChild:
             CannotRunError: there is no such command, or it may not be run.
 
         """
-        with self._signals() as woken, self._heir() as tell_heir:
-            child = self._start(tell_heir)
+        with self._signals() as woken, self._heir():
+            child = self._start()
+            self._groups.add(child.pid)
             try:
                 with _terminal_of(child):
                     code = self._wait(child, woken)
             except BaseException:
-                _signal(child, signal.SIGKILL)  # nobody is left to end it in time
+                self._signal_all(signal.SIGKILL)  # nobody is left to end it in time
                 child.wait()
                 raise
         if self.lost:
-            _signal(child, signal.SIGKILL)  # whatever it has left behind
+            self._signal_all(signal.SIGKILL)  # whatever it has left behind
         return code if code >= 0 else 128 - code
 
-    def _start(self, tell_heir: Callable[[], None] | None) -> subprocess.Popen[bytes]:
+    def _start(self) -> subprocess.Popen[bytes]:
         try:
             return subprocess.Popen(  # noqa: S603 - running it is the purpose
                 self._command,
                 env=self._environment,
                 process_group=0,
-                preexec_fn=tell_heir,  # noqa: PLW1509 - we have one thread
+                preexec_fn=lambda: self._tell_heir(os.getpid()),  # noqa: PLW1509 - one thread
             )
         except OSError as error:
             raise CannotRunError(error) from error
 
     @contextlib.contextmanager
-    def _heir(self) -> Iterator[Callable[[], None] | None]:
+    def _heir(self) -> Iterator[None]:
         """Have a shell end the child if this process is killed meanwhile.
 
         The child itself tells it whom to end, before it becomes the command: told by us, the shell
@@ -116,15 +124,20 @@ class GuardedChild:
                 process_group=0,
             )
         except OSError:  # a system without a shell
-            yield None
+            yield
             return
         assert heir.stdin is not None
-        told = heir.stdin.fileno()
+        self._to_heir = heir.stdin.fileno()
         with heir:
             try:
-                yield lambda: _tell(told, f"{os.getpid()}\n".encode())
+                yield
             finally:
                 heir.kill()
+
+    def _tell_heir(self, child: int) -> None:
+        if self._to_heir is not None:
+            with contextlib.suppress(BrokenPipeError):  # somebody has killed it
+                os.write(self._to_heir, f"{child}\n".encode())
 
     def _wait(self, child: subprocess.Popen[bytes], woken: socket.socket) -> int:
         code = child.poll()
@@ -133,8 +146,8 @@ class GuardedChild:
             with contextlib.suppress(BlockingIOError):
                 woken.recv(4096)
             for number in self._forward:
-                _signal(child, number)
-                _signal(child, signal.SIGCONT)  # stopped, it would not hear of it
+                _signal(child.pid, number)
+                _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it
             self._forward.clear()
             _keep_going(child)
             self._end_if_unsafe(child, clock_ms())
@@ -150,7 +163,7 @@ class GuardedChild:
 
     def _end_if_unsafe(self, child: subprocess.Popen[bytes], now: int) -> None:
         if now >= self._kill_at:
-            _signal(child, signal.SIGKILL)
+            self._signal_all(signal.SIGKILL)
             self._kill_at = NEVER
         elif not self.lost and (
             self._claim.state is not ClaimState.HELD or now >= self._doubtful_at()
@@ -158,8 +171,14 @@ class GuardedChild:
             self.lost = True
             # The lease ends sooner, or has ended, if we stood still meanwhile.
             self._kill_at = min(now + self._grace_ms, self._connection.conversation.lease.end())
-            _signal(child, signal.SIGTERM)
-            _signal(child, signal.SIGCONT)
+            self._tell_heir(child.pid)
+            self._signal_all(signal.SIGTERM, signal.SIGCONT)
+
+    def _signal_all(self, *numbers: int) -> None:
+        """Signal the child and all it has started; these are remembered, for it may end first."""
+        self._groups = with_descendants(self._groups)
+        for group, number in product(self._groups, numbers):
+            _signal(group, number)
 
     @contextlib.contextmanager
     def _signals(self) -> Iterator[socket.socket]:
@@ -184,14 +203,9 @@ class GuardedChild:
             waker.close()
 
 
-def _tell(heir: int, text: bytes) -> None:
-    with contextlib.suppress(BrokenPipeError):  # somebody has killed it
-        os.write(heir, text)
-
-
-def _signal(child: subprocess.Popen[bytes], number: int) -> None:
+def _signal(group: int, number: int) -> None:
     with contextlib.suppress(ProcessLookupError, PermissionError):
-        os.killpg(child.pid, number)
+        os.killpg(group, number)
 
 
 def _is_lent(to_group: int) -> bool:
@@ -213,7 +227,7 @@ def _keep_going(child: subprocess.Popen[bytes]) -> None:
     except ChildProcessError:
         return  # it has ended
     if stop is not None and stop.si_status in STOPS_OF_TERMINAL and _is_lent(child.pid):
-        _signal(child, signal.SIGCONT)
+        _signal(child.pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager

@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 from pathlib import Path
+from shlex import quote
 
 import pytest
 
@@ -80,10 +81,12 @@ def test_a_command_that_does_not_listen_is_killed(held, server, monkeypatch, tmp
     assert child.run() == 128 + signal.SIGKILL
 
 
-def test_what_the_command_has_started_is_ended_with_it(held, server, tmp_path):
+@pytest.mark.parametrize("group", ["", "os.setsid();"], ids=["in its group", "in another"])
+def test_what_the_command_has_started_is_ended_with_it(held, server, tmp_path, group):
     pid_file = tmp_path / "pid"
-    tell = f"echo $! > {pid_file}.new; mv {pid_file}.new {pid_file}"
-    script = f"trap 'exit 3' TERM; (trap '' TERM; sleep 60) & {tell}; wait"
+    tell = f"echo $$ > {pid_file}.new; mv {pid_file}.new {pid_file}"
+    started = f"import os; {group} os.execlp('sh', 'sh', '-c', '{tell}; exec sleep 60')"
+    script = f"trap 'exit 3' TERM; (trap '' TERM; {sys.executable} -c {quote(started)}) & wait"
     child = child_of(held, "sh", "-c", script)
 
     def break_when_ready():
@@ -240,10 +243,11 @@ def test_who_is_ended_while_waiting_leaves_the_queue(server):
     assert server.asked(ops.CLOSE)
 
 
-def test_ctrl_z_does_not_leave_a_command_without_who_guards_it(server):
-    """Its standard input is no terminal, so Ctrl-Z comes to us and not to the command."""
+@pytest.mark.parametrize("stop", ["TSTP", "TTIN", "TTOU"])
+def test_ctrl_z_does_not_leave_a_command_without_who_guards_it(server, stop):
+    """Without a terminal for the command Ctrl-Z comes to us; the others come by a pager."""
     ours = coordctl_lock(
-        server, "kill -TSTP $PPID; exit 4", stdin=subprocess.DEVNULL, process_group=0
+        server, f"kill -{stop} $PPID; exit 4", stdin=subprocess.DEVNULL, process_group=0
     )
     try:
         seen = os.waitid(os.P_PID, ours.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
@@ -306,3 +310,18 @@ def test_a_command_ends_also_if_who_guards_it_is_killed(server, program):
         time.sleep(0.005)
     ours.stdout.close()
     assert not any(map(is_alive, started))
+
+
+def test_a_grace_that_has_begun_does_not_begin_again_if_who_guards_is_killed(server):
+    script = "trap 'echo term' TERM; echo $$; while :; do sleep 0.05; done"
+    ours = coordctl_lock(server, script, stdout=subprocess.PIPE)
+    started = int(ours.stdout.readline())
+    break_lock(server)
+    assert ours.stdout.readline() == b"term\n"
+    ours.kill()
+    ours.wait()
+    until = time.monotonic() + 3  # the grace is longer
+    while time.monotonic() < until and is_alive(started):
+        time.sleep(0.005)
+    assert not is_alive(started)
+    ours.stdout.close()
