@@ -13,6 +13,10 @@ from coordsvc_client.errors import (
     Closed,
     CoordError,
     NoNode,
+    OutcomeUnknown,
+    SessionExpired,
+    Timeout,
+    Unavailable,
 )
 from coordsvc_client.model import (
     Consistency,
@@ -36,6 +40,8 @@ PAGE: int = 1_000
 """Children asked for at a time."""
 LISTINGS_MAX: int = 5
 """How often a listing is begun; its cursor is lost with the server it was begun at."""
+
+_PARTLY_GONE = "a part of the subtree has been deleted"
 
 
 class TreeClient(SessionClient):
@@ -299,6 +305,8 @@ class TreeClient(SessionClient):
         Raises:
             NoNode: there is none.
             NotEmpty: it has children.
+            OutcomeUnknown: also if portions have gone and the next could not be asked for. If
+                that is refused, its error has a note that says so.
 
         """
         inner, guards = self.chroot.inner(path), self._guards(guard)
@@ -309,16 +317,23 @@ class TreeClient(SessionClient):
         except CoordError as error:
             if error.code != codes.TOO_MANY or not recursive:
                 raise
-        steps = deletion.in_portions(inner, version, guards)
-        request = next(steps)
+        return await self._delete_by(deletion.in_portions(inner, version, guards), path, timeout)
+
+    async def _delete_by(self, steps: deletion.Steps, path: str, timeout: Seconds | None) -> int:
+        request, is_begun = next(steps), False
         while True:
             code, value = codes.OK, None
             try:
                 _, value = await self.request(*request, path=path, timeout=timeout)
             except CoordError as error:
-                if error.code not in deletion.EXPECTED:
-                    raise
                 code = error.code
+                if code not in deletion.EXPECTED:
+                    if is_begun and isinstance(error, Timeout | Unavailable | SessionExpired):
+                        raise OutcomeUnknown(_PARTLY_GONE, path=path) from error
+                    if is_begun:
+                        error.add_note(_PARTLY_GONE)
+                    raise
+            is_begun = is_begun or deletion.has_deleted(request[0], (code, value))
             try:
                 request = steps.send((code, value))
             except StopIteration as done:

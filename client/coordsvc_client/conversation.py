@@ -355,6 +355,8 @@ class Conversation:
     def _retry(self, request: Request, code: int, now: int) -> None:
         """Ask again a little later, or elsewhere if this server keeps on refusing."""
         self.requests.retry(request, code, now)
+        if code == codes.OVERLOADED and request.op == ops.WATCH:
+            return  # the pasts of watches are told a few at a time, by any server
         if code in (codes.STOPPING, codes.SESSION_MOVED) or request.refusals >= REFUSALS_MAX:
             self.farewell = Farewell(code, "this server cannot serve at present")
 
@@ -457,7 +459,12 @@ class Conversation:
 
     def wake(self, now: int) -> None:
         """Do what is due: retries, deadlines, pings, doubts of the server, end of the lease."""
-        self.requests.wake(now)
+        try:
+            self.requests.wake(now)
+        finally:  # whatever a callback of the user's did
+            self._wake_connection(now)
+
+    def _wake_connection(self, now: int) -> None:
         if self.silence.wake(now):
             self._knock()
         if self.welcomed:

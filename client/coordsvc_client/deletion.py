@@ -50,6 +50,14 @@ def in_portions(path: str, version: int, guards: list[object]) -> Steps:
             return count
 
 
+def has_deleted(op: int, reply: Reply) -> bool:
+    """Tell whether a step has deleted something: from then on no error means *nothing was done*."""
+    code, value = reply
+    if code != codes.OK:
+        return False
+    return cast("tuple[bool, object]", value)[0] if op == ops.TXN else op == ops.DELETE
+
+
 def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) -> Steps:
     """Delete nodes with all below them; together, as far as that goes."""
     count = 0

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
+from collections.abc import Callable
 from types import CoroutineType
-from typing import Final
+from typing import Final, NamedTuple
 
 AGAIN_S: Final = 5.0
 """What a task has to clean up; then it is cancelled again, as `coordctl` kills a command."""
@@ -15,15 +16,26 @@ _WAIT_FOR_DROPS: Final = sys.version_info < (3, 12)
 """`asyncio.wait_for` returns a result that is there instead of passing a cancellation on, up to
 Python 3.11 (CPython's issue 86296). In a busy loop that can be each time."""
 _WAIT_FOR: Final = asyncio.tasks.wait_for.__code__
+_DROPS_MAX: Final = 3
+"""After so many `wait_for` is made to raise an error, which it cannot drop."""
+
+
+class _Waiting(NamedTuple):
+    """A `wait_for` under way: what it waits for, and the future by which it is woken."""
+
+    awaited: asyncio.Future[object]
+    waiter: asyncio.Future[object]
 
 
 class Interruption:
     """Cancels a task until `end` is called; after that `Task.cancelling` counts it once."""
 
-    def __init__(self, task: asyncio.Task[object]) -> None:
+    def __init__(self, task: asyncio.Task[object], error: Callable[[], Exception]) -> None:
+        """`error` makes what is raised in the task where no cancellation gets through."""
         self.task: Final = task
+        self._error = error
         self._loop = task.get_loop()
-        self._count = 0
+        self._count = self._drops = 0
         self._timer: asyncio.Handle | None = None
         self._looking: asyncio.Handle | None = None
 
@@ -57,26 +69,33 @@ class Interruption:
             self._look_at_next_step()
 
     def _look_at_next_step(self) -> None:
-        awaited = _in_wait_for(self.task)
-        if awaited is not None:  # that step is ahead of this in the loop's queue
-            self._looking = self._loop.call_soon(self._make_good, awaited)
+        waiting = _in_wait_for(self.task)
+        if waiting is not None:  # that step is ahead of this in the loop's queue
+            self._looking = self._loop.call_soon(self._make_good, waiting.awaited)
 
     def _make_good(self, awaited: asyncio.Future[object]) -> None:
         """Cancel again if `wait_for` has returned what it waited for."""
-        if awaited.done() and not awaited.cancelled() and not self.task.done():
-            following = _in_wait_for(self.task)
-            if isinstance(following, asyncio.Task) and not _has_begun(following):
-                following.cancel()  # it may be done at once as well, and so each one behind it
-            self._cancel()
+        if not awaited.done() or awaited.cancelled() or self.task.done():
+            return
+        self._drops += 1
+        following = _in_wait_for(self.task)
+        if following is not None and self._drops >= _DROPS_MAX and not following.waiter.done():
+            following.awaited.cancel()
+            following.waiter.set_exception(self._error())
+            return
+        if following is not None and _is_yet_to_begin(following.awaited):
+            following.awaited.cancel()  # it may be done at once as well
+        self._cancel()
 
 
-def _has_begun(task: asyncio.Task[object]) -> bool:
-    own: object = task.get_coro()
-    return not inspect.iscoroutine(own) or inspect.getcoroutinestate(own) != inspect.CORO_CREATED
+def _is_yet_to_begin(awaited: asyncio.Future[object]) -> bool:
+    """Tell whether it has nothing to clean up, which a second cancellation would cut short."""
+    own: object = awaited.get_coro() if isinstance(awaited, asyncio.Task) else None
+    return inspect.iscoroutine(own) and inspect.getcoroutinestate(own) == inspect.CORO_CREATED
 
 
-def _in_wait_for(task: asyncio.Task[object]) -> asyncio.Future[object] | None:
-    """Return what the task awaits in a `wait_for` that can drop a cancellation; else None."""
+def _in_wait_for(task: asyncio.Task[object]) -> _Waiting | None:
+    """Return the `wait_for` in which the task waits, if it is one that can drop a cancellation."""
     if not _WAIT_FOR_DROPS:
         return None
     innermost: object = task.get_coro()
@@ -86,7 +105,5 @@ def _in_wait_for(task: asyncio.Task[object]) -> asyncio.Future[object] | None:
         return None
     if innermost.cr_code is not _WAIT_FOR:
         return None
-    arguments = innermost.cr_frame.f_locals
-    awaited: object = arguments["fut"]
-    is_timed = arguments["timeout"] is not None
-    return awaited if is_timed and isinstance(awaited, asyncio.Future) else None
+    names = innermost.cr_frame.f_locals  # without a timeout there is no waiter
+    return _Waiting(names["fut"], names["waiter"]) if "waiter" in names else None

@@ -142,15 +142,18 @@ def _remove(connection: Connection, options: Shared, wanted: tuple[str, int, boo
         if error.code != codes.TOO_MANY or not recursive:
             raise
     steps = deletion.in_portions(path, version, guards)
-    op, arguments = next(steps)
+    (op, arguments), is_begun = next(steps), False
     while True:
         reply: deletion.Reply
         try:
             reply = codes.OK, connection.call(op, *arguments, timeout_s=options.timeout_s).value
         except CallFailed as error:
             if error.code not in deletion.EXPECTED:
+                if is_begun:
+                    click.echo(f"coordctl: a part of {path} is removed; of the rest:", err=True)
                 raise
             reply = error.code, None
+        is_begun = is_begun or deletion.has_deleted(op, reply)
         try:
             op, arguments = steps.send(reply)
         except StopIteration as done:

@@ -303,13 +303,16 @@ class Lock:
 
     def _interrupt(self) -> None:
         assert self._task is not None
+        assert self.held is not None
         if self._task.done():
             raise RuntimeError(
                 f"the lock {self.path} is lost and nothing can be cancelled: the task that entered "
                 "it has ended. Enter a lock in the task of its body; bound the wait by `wait=`"
             )
         _LOST[self._task] = _LOST.get(self._task, 0) + 1
-        self._interruption = self._client.interrupt(self._task)
+        text = "`wait_for` drops each cancellation"
+        error = partial(LockLost, text, path=self.path, token=self.held.token)
+        self._interruption = self._client.interrupt(self._task, error)
 
     async def _pending_cancellation(self) -> BaseException | None:
         """Take the cancellation that has not reached the body any more."""

@@ -86,3 +86,13 @@ def test_rm_removes_one_or_all(ctl, server):
     assert ctl("rm", "-r", "/a").stderr == "removed /a  3 nodes\n"
     assert json.loads(ctl("rm", "/a", "-o", "json").stdout)["nodes"] == 3
     assert [a[1:3] for a in server.asked(ops.DELETE)] == [[2, False], [-1, True], [-1, False]]
+
+
+def test_rm_says_that_a_part_has_gone_when_the_rest_is_refused(ctl, server):
+    refusals = iter([codes.TOO_MANY, codes.LOCKED])
+    server.answers[ops.DELETE] = lambda _arguments: (next(refusals), None)
+    server.answers[ops.CHILDREN] = (codes.OK, [["x", "y"], 0])
+    server.answers[ops.TXN] = (codes.OK, [True, [[0, None], [0, 1], [0, 1]]])
+    result = ctl("rm", "-r", "/a")
+    assert result.exit_code
+    assert result.stderr.startswith("coordctl: a part of /a is removed")

@@ -1,22 +1,25 @@
 import asyncio
 from pathlib import PurePosixPath
+from unittest.mock import patch
 
 import pytest
 
 from coordsvc_client import (
     BadVersion,
     Closed,
+    CoordError,
     NodeExists,
     NoNode,
     OutcomeUnknown,
     SessionExpired,
+    StaleToken,
     State,
     Timeout,
     TransactionFailed,
     Unavailable,
 )
 from coordsvc_client.client import TreeClient
-from coordsvc_client.errors import BadRequest, CoordError
+from coordsvc_client.errors import BadRequest
 from coordsvc_client.wire import codes, ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -324,3 +327,26 @@ async def test_arguments_of_the_wrong_kind_are_told_at_once():
             with pytest.raises(TypeError):
                 await c.put("/a", data)
         await c.put("/a", memoryview(b"x"))
+
+
+@pytest.mark.parametrize(
+    ("has_gone", "error", "raised"),
+    [
+        (False, Timeout, Timeout),
+        (True, Timeout, OutcomeUnknown),
+        (False, StaleToken, StaleToken),
+        (True, StaleToken, StaleToken),
+    ],
+)
+@virtual
+async def test_a_delete_in_portions_does_not_deny_what_has_gone(has_gone, error, raised):
+    outcomes = [(0, None), (0, 1), (0, 1)] if has_gone else [(14, None), (14, None), (16, None)]
+    answers = [CoordError(code=codes.TOO_MANY), (1, (["x", "y"], 0)), (1, (has_gone, outcomes))]
+    async with await FakeCluster().connect() as c:
+        with (
+            patch.object(c, "request", side_effect=[*answers, error()]),
+            pytest.raises(raised) as caught,
+        ):
+            await c.delete("/a", recursive=True)
+    said = [str(caught.value), *getattr(caught.value, "__notes__", ())]
+    assert ("a part of the subtree" in "".join(said)) is has_gone

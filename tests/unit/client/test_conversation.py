@@ -238,6 +238,16 @@ def test_a_server_that_keeps_on_refusing_is_left(open_talk):
     assert talk.conversation.farewell.code == codes.NO_QUORUM
 
 
+def test_one_that_tells_the_past_of_watches_a_few_at_a_time_is_not(open_talk):
+    talk = open_talk
+    talk.conversation.requests.read(ops.WATCH, ("/a", 0, 5, True), talk.done)
+    for now in range(0, 501 * 2 * REFUSALS_MAX, 501):
+        talk.conversation.wake(now)
+        assert [frame[1] for frame in talk.sent(now) if frame[0] == ops.WATCH] == [1]
+        talk.say([1, codes.OVERLOADED, 0, "x"], now=now)
+        assert talk.conversation.farewell is None
+
+
 def test_a_stopping_server_is_left_at_once(open_talk):
     open_talk.conversation.requests.read(ops.GET, ("/a",), open_talk.done)
     open_talk.sent()
@@ -399,3 +409,11 @@ def test_a_lease_that_is_proved_late_may_end_soon(open_talk):
     talk.say([1, codes.OK, 51, None], now=9_050)
     assert (conversation.state, conversation.calm_ms) == (State.CONNECTED, 0)
     assert conversation.deadline() <= 9_100
+
+
+def test_the_error_of_a_callback_at_its_deadline_does_not_put_the_end_of_the_lease_off(open_talk):
+    conversation = open_talk.conversation
+    conversation.requests.read(ops.GET, ("/a",), lambda *_: 1 / 0, deadline=5)
+    with pytest.raises(ZeroDivisionError):
+        conversation.wake(10_000)
+    assert conversation.state is State.LOST

@@ -57,3 +57,22 @@ async def test_where_the_task_that_entered_has_ended_that_is_said():
                 await c.break_lock("/l", note="")
                 await asyncio.sleep(1)
     assert "/l is lost and nothing can be cancelled" in str(reported[0]["exception"])
+
+
+@virtual
+async def test_nor_one_whose_results_are_always_there():
+    cluster, there = FakeCluster(), asyncio.Future()
+    there.set_result(None)
+    async with await cluster.connect() as c:
+        unlocked = 0
+        with pytest.raises(LockLost) as caught:
+            async with c.lock("/l") as held:
+                cluster.expire(c.session)
+                cluster.drop()
+                while unlocked < 100:
+                    await asyncio.wait_for(there, 5)
+                    unlocked += held.lost
+        assert unlocked <= 3
+        assert caught.value.token == held.token
+        assert asyncio.current_task().cancelling() == 0
+        await asyncio.sleep(60)
