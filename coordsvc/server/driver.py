@@ -176,7 +176,8 @@ class Driver:
             self.replica.wake(now)
         except Exception as error:  # noqa: BLE001 - as in a turn
             self.fail(error)
-        self._turn()
+        if not self.scheduled:  # two would each have a successor, while work is left over
+            self._turn()
 
     def _carry_out(self, effects: Effects) -> None:
         if self.peers is not None:

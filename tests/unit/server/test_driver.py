@@ -242,6 +242,21 @@ def test_who_was_busy_for_long_listens_before_it_gives_its_leader_up(tmp_path):
     assert uvloop.run(what_it_does_first(leading=True)) == "wake", "its own heartbeats are late"
 
 
+async def test_the_timer_adds_no_turn_where_turn_follows_turn(stand):
+    """Each would have its own successor, and the sockets would be read behind all of them."""
+    stand.replica.catch_up = lambda _now: True
+    stand.replica.leading = True
+    stand.do()
+    for _ in range(5):
+        stand.replica.due = 0
+        stand.driver._on_timer()
+    assert stand.replica.told.count("wake") == 5
+    await asyncio.sleep(0)
+    before = stand.replica.turns
+    await asyncio.sleep(0)
+    assert stand.replica.turns == before + 1
+
+
 async def test_what_is_overdue_is_done_although_turn_follows_turn(stand):
     """Or a long catch-up ends in turns for ever, and not one heartbeat."""
     stand.replica.due = 0
