@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
-from collections.abc import Callable
 from types import CoroutineType
 from typing import Final, NamedTuple
 
@@ -16,8 +15,19 @@ _WAIT_FOR_DROPS: Final = sys.version_info < (3, 12)
 """`asyncio.wait_for` returns a result that is there instead of passing a cancellation on, up to
 Python 3.11 (CPython's issue 86296). In a busy loop that can be each time."""
 _WAIT_FOR: Final = asyncio.tasks.wait_for.__code__
-_DROPS_MAX: Final = 3
-"""After so many `wait_for` is made to raise an error, which it cannot drop."""
+_DROPS_MAX: Final = 10
+"""After so many `wait_for` is made to raise `Interrupted`."""
+
+
+class Interrupted(BaseException):
+    """Stands for a cancellation where `wait_for` drops each; no `except Exception` takes it."""
+
+
+def is_interrupted(error: BaseException | None) -> bool:
+    """Tell whether it is `Interrupted` and nothing else, also in the group of a `TaskGroup`."""
+    if isinstance(error, BaseExceptionGroup):
+        return error.split(Interrupted)[1] is None
+    return isinstance(error, Interrupted)
 
 
 class _Waiting(NamedTuple):
@@ -30,10 +40,8 @@ class _Waiting(NamedTuple):
 class Interruption:
     """Cancels a task until `end` is called; after that `Task.cancelling` counts it once."""
 
-    def __init__(self, task: asyncio.Task[object], error: Callable[[], Exception]) -> None:
-        """`error` makes what is raised in the task where no cancellation gets through."""
+    def __init__(self, task: asyncio.Task[object]) -> None:
         self.task: Final = task
-        self._error = error
         self._loop = task.get_loop()
         self._count = self._drops = 0
         self._timer: asyncio.Handle | None = None
@@ -81,7 +89,7 @@ class Interruption:
         following = _in_wait_for(self.task)
         if following is not None and self._drops >= _DROPS_MAX and not following.waiter.done():
             following.awaited.cancel()
-            following.waiter.set_exception(self._error())
+            following.waiter.set_exception(Interrupted())
             return
         if following is not None and _is_yet_to_begin(following.awaited):
             following.awaited.cancel()  # it may be done at once as well

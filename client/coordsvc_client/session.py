@@ -190,12 +190,12 @@ class SessionClient:
             if each.task is closer:
                 each.begin()
 
-    def interrupt(self, task: asyncio.Task[object], error: Callable[[], Exception]) -> Interruption:
+    def interrupt(self, task: asyncio.Task[object]) -> Interruption:
         """Cancel a task that relied on the session; if it is closing this client, after that.
 
         `stopped` is to be called when the task does so no more.
         """
-        interruption = Interruption(task, error)
+        interruption = Interruption(task)
         self._stopping.append(interruption)
         if task is not self._closer:
             interruption.begin()

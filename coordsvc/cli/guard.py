@@ -14,7 +14,6 @@ import signal
 import socket
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import product
 from types import FrameType
 from typing import Final
 
@@ -90,11 +89,11 @@ class GuardedChild:
                 with _terminal_of(child):
                     code = self._wait(child, woken)
             except BaseException:
-                self._signal_all(signal.SIGKILL)  # nobody is left to end it in time
+                self._kill_all()  # nobody is left to end it in time
                 child.wait()
                 raise
         if self.lost:
-            self._signal_all(signal.SIGKILL)  # whatever it has left behind
+            self._kill_all()  # whatever it has left behind
         return code if code >= 0 else 128 - code
 
     def _start(self) -> subprocess.Popen[bytes]:
@@ -163,7 +162,7 @@ class GuardedChild:
 
     def _end_if_unsafe(self, child: subprocess.Popen[bytes], now: int) -> None:
         if now >= self._kill_at:
-            self._signal_all(signal.SIGKILL)
+            self._kill_all()
             self._kill_at = NEVER
         elif not self.lost and (
             self._claim.state is not ClaimState.HELD or now >= self._doubtful_at()
@@ -172,13 +171,20 @@ class GuardedChild:
             # The lease ends sooner, or has ended, if we stood still meanwhile.
             self._kill_at = min(now + self._grace_ms, self._connection.conversation.lease.end())
             self._tell_heir(child.pid)
-            self._signal_all(signal.SIGTERM, signal.SIGCONT)
+            self._find_groups()  # now, for the child may end before what it has started
+            _signal(child.pid, signal.SIGTERM)  # to pass it on is its business: twice cuts short
+            _signal(child.pid, signal.SIGCONT)
 
-    def _signal_all(self, *numbers: int) -> None:
-        """Signal the child and all it has started; these are remembered, for it may end first."""
+    def _find_groups(self) -> None:
+        """Stop the groups that are known, for it takes time, and add those they have started."""
+        for group in self._groups:
+            _signal(group, signal.SIGSTOP)
         self._groups = with_descendants(self._groups)
-        for group, number in product(self._groups, numbers):
-            _signal(group, number)
+
+    def _kill_all(self) -> None:
+        self._find_groups()
+        for group in self._groups:
+            _signal(group, signal.SIGKILL)
 
     @contextlib.contextmanager
     def _signals(self) -> Iterator[socket.socket]:

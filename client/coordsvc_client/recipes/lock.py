@@ -21,7 +21,7 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
-from coordsvc_client.interruption import Interruption
+from coordsvc_client.interruption import Interruption, is_interrupted
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
@@ -271,6 +271,10 @@ class Lock:
         traceback: TracebackType | None,
     ) -> None:
         """Give the lock back, or tell that it was lost."""
+        if exc is not None and is_interrupted(exc):
+            cancelled = asyncio.CancelledError()
+            await self.__aexit__(type(cancelled), cancelled, None)
+            raise cancelled from exc
         held, task = self.held, self._task
         assert held is not None
         assert task is not None
@@ -303,16 +307,13 @@ class Lock:
 
     def _interrupt(self) -> None:
         assert self._task is not None
-        assert self.held is not None
         if self._task.done():
             raise RuntimeError(
                 f"the lock {self.path} is lost and nothing can be cancelled: the task that entered "
                 "it has ended. Enter a lock in the task of its body; bound the wait by `wait=`"
             )
         _LOST[self._task] = _LOST.get(self._task, 0) + 1
-        text = "`wait_for` drops each cancellation"
-        error = partial(LockLost, text, path=self.path, token=self.held.token)
-        self._interruption = self._client.interrupt(self._task, error)
+        self._interruption = self._client.interrupt(self._task)
 
     async def _pending_cancellation(self) -> BaseException | None:
         """Take the cancellation that has not reached the body any more."""

@@ -325,3 +325,24 @@ def test_a_grace_that_has_begun_does_not_begin_again_if_who_guards_is_killed(ser
         time.sleep(0.005)
     assert not is_alive(started)
     ours.stdout.close()
+
+
+def test_nothing_runs_while_others_are_looked_for_and_they_get_no_sigterm_of_ours(
+    held, server, monkeypatch
+):
+    done, send, other = [], guard._signal, -7
+    monkeypatch.setattr(
+        guard, "with_descendants", lambda ours: done.append("look") or ours | {other}
+    )
+
+    def note(group, number):
+        done.append((group == other, number))
+        if group != other:
+            send(group, number)
+
+    monkeypatch.setattr(guard, "_signal", note)
+    break_lock(server)
+    child_of(held, "sleep", "60").run()
+    assert done[:3] == [(False, signal.SIGSTOP), "look", (False, signal.SIGTERM)]
+    to_other = [each[1] for each in done if each[0] is True]
+    assert to_other == [signal.SIGSTOP, signal.SIGKILL]

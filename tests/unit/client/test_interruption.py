@@ -40,7 +40,7 @@ async def test_a_loop_of_wait_for_ends_at_once_and_cleans_up(work, timeout, leng
     task = asyncio.create_task(body())
     await steps(moment)
     before = len(done)
-    interruption = Interruption(task, KeyError)
+    interruption = Interruption(task)
     interruption.begin()
     await asyncio.wait([task])
     interruption.end()
@@ -65,7 +65,7 @@ async def test_who_goes_on_is_cancelled_again_until_it_is_over():
 
     task = asyncio.create_task(body())
     await steps(1)
-    start, interruption = loop.time(), Interruption(task, KeyError)
+    start, interruption = loop.time(), Interruption(task)
     interruption.begin()
     interruption.begin()
     assert await task == 1
@@ -84,7 +84,7 @@ async def test_nothing_comes_behind_the_end(moment):
 
     task = asyncio.create_task(body())
     await steps(moment)
-    interruption = Interruption(task, KeyError)
+    interruption = Interruption(task)
     interruption.begin()
     await task
 
@@ -102,7 +102,7 @@ async def test_what_wait_for_waits_for_has_its_time_to_clean_up_too():
 
     task = asyncio.create_task(asyncio.wait_for(work(), 100))
     await asyncio.sleep(1)
-    Interruption(task, KeyError).begin()
+    Interruption(task).begin()
     await asyncio.wait([task])
     assert cleaned
 
@@ -129,7 +129,7 @@ async def test_so_has_a_task_that_is_waited_for_behind_a_dropped_cancellation(mo
 
     worker, task = asyncio.create_task(work()), asyncio.create_task(body())
     await steps(moment)
-    Interruption(task, KeyError).begin()
+    Interruption(task).begin()
     await asyncio.wait([task, worker])
     assert cleaned
 
@@ -139,7 +139,7 @@ async def test_a_task_may_interrupt_itself():
     done = []
 
     async def body():
-        Interruption(asyncio.current_task(), KeyError).begin()
+        Interruption(asyncio.current_task()).begin()
         for _ in range(100):
             await asyncio.wait_for(steps(0), 10)
             done.append(1)
@@ -160,6 +160,6 @@ async def test_a_later_cancellation_is_counted_so_that_no_timeout_takes_it_for_i
 
     task = asyncio.create_task(body())
     await steps(1)
-    Interruption(task, KeyError).begin()
+    Interruption(task).begin()
     await task
     assert counts == [1, 2]

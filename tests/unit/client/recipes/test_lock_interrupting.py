@@ -59,20 +59,25 @@ async def test_where_the_task_that_entered_has_ended_that_is_said():
     assert "/l is lost and nothing can be cancelled" in str(reported[0]["exception"])
 
 
+@pytest.mark.parametrize("within", ["nothing", "a task group", "another lock"])
 @virtual
-async def test_nor_one_whose_results_are_always_there():
+async def test_nor_one_whose_results_are_always_there(within):
     cluster, there = FakeCluster(), asyncio.Future()
     there.set_result(None)
-    async with await cluster.connect() as c:
+    async with await cluster.connect() as c, await cluster.connect() as other:
+        inner = {"a task group": asyncio.TaskGroup(), "another lock": other.lock("/inner")}
         unlocked = 0
         with pytest.raises(LockLost) as caught:
             async with c.lock("/l") as held:
-                cluster.expire(c.session)
-                cluster.drop()
-                while unlocked < 100:
-                    await asyncio.wait_for(there, 5)
-                    unlocked += held.lost
-        assert unlocked <= 3
+                with contextlib.suppress(LockLost):
+                    async with inner.get(within, contextlib.nullcontext()):
+                        cluster.do_break(other.session, "/l", "")
+                        while unlocked < 100:
+                            with contextlib.suppress(Exception):
+                                await asyncio.wait_for(there, 5)
+                            unlocked += held.lost
+                pytest.fail("it has run on")
+        assert unlocked <= 10
         assert caught.value.token == held.token
         assert asyncio.current_task().cancelling() == 0
         await asyncio.sleep(60)
