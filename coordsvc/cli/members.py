@@ -120,8 +120,8 @@ def remove(name: str) -> None:
 def replace(name: str, member: str | None) -> None:
     """Replace the member NAME by another; or, if none is given, take NAME in afresh.
 
-    Afresh is for a member whose data folder was lost: start it with an empty one. Another member
-    learns first, and NAME goes when it has caught up.
+    Afresh is for a member whose data folder was lost: start it with an empty one and --join.
+    Another member learns first, and NAME goes when it has caught up.
     """
     body = {} if member is None else {"member": member}
     new = name if member is None else member.partition("=")[0]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final, Protocol, TypeAlias, TypeVar, cast
 
@@ -11,7 +11,7 @@ from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Chance, Logger
 from coordsvc.raft import membership as rules
 from coordsvc.raft.log import RaftLog
-from coordsvc.raft.membership import Members
+from coordsvc.raft.membership import Members, Origin
 from coordsvc.raft.messages import COMMAND, Entry, HardState, Membership, Message, SnapshotMeta
 from coordsvc.raft.ready import NOTHING, Ready
 
@@ -68,6 +68,7 @@ class RecoveredRaft:
     hard_state: HardState
     snapshot: SnapshotMeta
     entries: list[Entry]
+    origin: Origin = field(default_factory=Origin)
 
 
 class Actor(Protocol):
@@ -98,6 +99,7 @@ class Core:
 
     __slots__ = (
         "_actors",
+        "_origin",
         "_patience_ms",
         "_shown_leadership",
         "_shown_membership",
@@ -134,6 +136,7 @@ class Core:
     ) -> None:
         snapshot = recovered.snapshot
         self.me = me
+        self._origin = recovered.origin
         self.settings = settings
         self.chance = chance
         self.logger = log
@@ -220,10 +223,9 @@ class Core:
         its log may be the only one that can finish the change (thesis 4.2.2).
         """
         members = self.members
-        return not self.passive and (
-            rules.is_voter(members.current, self.me)
-            or (members.index > self.commit and rules.is_voter(members.at(self.commit), self.me))
-        )
+        is_left_out = members.index > self.commit and not rules.is_voter(members.current, self.me)
+        membership = members.at(self.commit) if is_left_out else members.current
+        return not self.passive and self._origin.is_voter(membership, self.me)
 
     def follow(self, term: Term, leader: NodeId | None) -> None:
         """Be a follower in `term`, which is this or a later one."""

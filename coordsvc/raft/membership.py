@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
 
@@ -43,6 +44,32 @@ def is_voter(membership: Membership, node: NodeId) -> bool:
 def is_sole_voter(membership: Membership, node: NodeId) -> bool:
     """Tell whether `node` decides alone."""
     return membership.voters == (node,) and membership.voters_old in {(), (node,)}
+
+
+@dataclass(frozen=True, slots=True)
+class Origin:
+    """How a node's data folder began: by that it tells itself from an earlier one of its name.
+
+    Who is taken in afresh catches up through the memberships of the past. They give a vote to its
+    name, and mean the folder that is lost.
+    """
+
+    identity: int = 0
+    """The number of the folder; 0: the node is known by its name alone."""
+    joined: bool = False
+    """Whether it began by waiting to be added."""
+    decides_alone: bool = True
+    """Whether it began as a cluster of one, or from a backup."""
+
+    def is_voter(self, membership: Membership, node: NodeId) -> bool:
+        """Tell whether `node` has a vote there, and this folder is meant by the name."""
+        if not is_voter(membership, node):
+            return False
+        noted = membership.info_of(node).identity
+        if noted and self.identity:
+            return noted == self.identity
+        # No folder is noted of those with which a cluster began, until a leader has met them.
+        return not self.joined and (self.decides_alone or not is_sole_voter(membership, node))
 
 
 def step_towards(

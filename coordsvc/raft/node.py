@@ -162,12 +162,15 @@ class RaftNode:
 
     @property
     def passive(self) -> bool:
-        """Whether this node must not take part: it takes no message and does not campaign."""
+        """Whether this node must not take part: it neither hears, campaigns nor leads."""
         return self._core.passive
 
     @passive.setter
     def passive(self, passive: bool) -> None:
-        self._core.passive = passive
+        core = self._core
+        core.passive = passive
+        if passive and core.role is not FOLLOWER:  # a sole voter would miss nobody
+            core.follow(core.term, None)
 
     def entries(self, first: Index, last: Index) -> list[Entry]:
         """Return the entries `first` .. `last`, which must be in `first_index` .. `last_index`."""

@@ -27,7 +27,7 @@ class Greeting:
     index: Index = 0
     """Of the latest membership it knows."""
     unmet: tuple[NodeId, ...] = ()
-    """Voters in that membership whose data folder no leader has met yet."""
+    """Members in that membership whose data folder no leader has met yet."""
 
 
 class Gate:
@@ -47,7 +47,7 @@ class Gate:
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""
         membership = self._raft.membership
-        unmet = [name for name in membership.voters if not membership.info_of(name).identity]
+        unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
         return Greeting(self._own, self._raft.membership_index, tuple(unmet))
 
     def refusal_of(self, greeting: Greeting) -> Dismissal | None:
@@ -57,8 +57,8 @@ class Gate:
         if greeting.index > index and self._is_of_another_history(greeting):
             return Dismissal(
                 index,
-                f"{info.name} is of another cluster with the same name, formed by nodes that should"
-                " have joined this one: stop them, empty their folders, and start them with --join",
+                f"{info.name} is of another cluster with the same name. One of the two was formed"
+                " by empty nodes: stop those, empty their folders, and start them with --join",
             )
         if greeting.index > index or not members_of(self._raft.membership):
             return None

@@ -106,8 +106,10 @@ class Members:
         raft: RaftNode,
         *,
         election_ms: Millis,
+        token: int,
         log: Logger,
     ) -> None:
+        """Count orders from `token` on: the leader may still answer those of an earlier life."""
         self._node = node
         self._raft = raft
         self._election_ms = election_ms
@@ -122,7 +124,7 @@ class Members:
         """The leader's: the membership it saw last, and when it first did."""
         self._noted: tuple[Membership | None, list[MemberInfo | None]] = (None, [])
         """The leader's: a membership, and what its members said, in which there was no news."""
-        self._token = 0
+        self._token = token
         self._catching_up = CatchingUp(election_ms)
         self.gate = Gate(own or MemberInfo(node), raft, log)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coordsvc.base.errors import CorruptData, SetupError, VersionUnknown
+from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import Entry, HardState, Membership, SnapshotMeta
 from coordsvc.raft.node import RecoveredRaft
 from coordsvc.replica.codec import decode_hard_state, rebuild_log
@@ -15,7 +16,9 @@ from coordsvc.storage.recovery import RecoveredLog
 from coordsvc.storage.wal import WriteAheadLog
 
 
-def recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership) -> Recovered:
+def recover(
+    wal: WriteAheadLog, vault: Vault, bootstrap: Membership, origin: Origin | None = None
+) -> Recovered:
     """Return what the newest snapshot and the log behind it hold.
 
     `bootstrap` is the membership with which a cluster starts that has no snapshot yet.
@@ -27,7 +30,7 @@ def recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership) -> Recovere
 
     """
     try:
-        return _recover(wal, vault, bootstrap)
+        return _recover(wal, vault, bootstrap, origin or Origin())
     except VersionUnknown as error:
         raise SetupError(str(error)) from error
     except CorruptData as damage:
@@ -49,7 +52,7 @@ def entries_behind(log: RecoveredLog, snapshot: SnapshotMeta) -> list[Entry] | N
     return rebuild_log(log.records, snapshot.index, snapshot.term)
 
 
-def _recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership) -> Recovered:
+def _recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership, origin: Origin) -> Recovered:
     log = wal.recovered
     latest = vault.latest()
     if latest is None:
@@ -68,4 +71,4 @@ def _recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership) -> Recover
         wal.reset(meta.index)
     state = HardState(0, None) if log.state is None else decode_hard_state(log.state)
     log.records = []  # they may be large, and are held in `entries` now
-    return Recovered(RecoveredRaft(state, meta, entries), machine)
+    return Recovered(RecoveredRaft(state, meta, entries, origin), machine)

@@ -66,7 +66,8 @@ class Replica:
         self.watches: Watches[Client] = Watches()
         self.liveness = Liveness()
         self._telling = Telling(self, self.desk, self.watches, self.liveness)
-        self.reads = ReadQueue(chance.randrange(0, 1 << 48))
+        token = chance.randrange(0, 1 << 48)
+        self.reads = ReadQueue(token)
         self.encoder = EntryEncoder()
         compaction = Compaction(settings.compaction, recovered.raft.snapshot.index)
         compaction.logged(self.raft.bytes_behind(compaction.last))
@@ -86,8 +87,9 @@ class Replica:
         self._proposals = Proposals(self.raft, self.desk, self.writes)
         self._due = DueWork(self.raft, self.liveness, self._proposals, chance=chance, log=log)
         self.members = Members(
-            node, settings.own, self.raft, election_ms=settings.raft.election_ms, log=log
-        )
+            node, settings.own, self.raft,
+            election_ms=settings.raft.election_ms, token=token, log=log,
+        )  # fmt: skip
         self._effects = Effects()
         confirmations = Confirmations(self.raft, self.liveness, lease_reads=settings.lease_reads)
         self._rounds = Rounds(node, self.reads, confirmations, self.desk, self._applying)

@@ -19,7 +19,7 @@ from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.reconfiguring import ConfigWatch
 from coordsvc.protocols.zookeeper.records import PASSWORD_BYTES
 from coordsvc.protocols.zookeeper.sasl import DigestMd5
-from coordsvc.raft.membership import is_sole_voter
+from coordsvc.raft.membership import Origin, is_sole_voter
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.compaction import CompactionSettings
@@ -76,6 +76,7 @@ class Server:
             cluster=settings.cluster,
             node=settings.node,
             decides_alone=voters == (settings.node,),
+            joined=settings.join,
         )
         self.store = SnapshotStore.open(self.folder.snapshots, log)
         self.vault = Vault(self.store, settings.cluster)
@@ -126,9 +127,11 @@ class Server:
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())
 
     def _recover(self, bootstrap: Membership) -> Recovered:
+        folder = self.folder.identity
+        origin = Origin(folder.number, joined=folder.joined, decides_alone=folder.decides_alone)
         gc.disable()  # nothing of what is loaded is garbage
         try:
-            recovered = recover(self.wal, self.vault, bootstrap)
+            recovered = recover(self.wal, self.vault, bootstrap, origin)
         finally:
             gc.enable()
         self.log.info(

@@ -36,8 +36,8 @@ _FILE_MODE: Final = 0o600
 # a file system puts into its root.
 _HARMLESS: Final = frozenset({_LOCK, _DRAFT, "lost+found"})
 _AFRESH: Final = (
-    "move the data folder away, start with an empty one, and have the others take the node in "
-    "afresh: coordctl members replace NODE."
+    "move the data folder away, start with an empty one and --join, and have the others take the "
+    "node in afresh: coordctl members replace NODE."
 )
 _BRING_BACK: Final = (
     "If it was moved, put it back. An older copy will not do: it has forgotten votes and writes "
@@ -55,7 +55,9 @@ class Identity:
     log_is_begun: bool = False
     """From then on a log without segments is one that was lost."""
     decides_alone: bool = True
-    """Whether it began as a cluster of one. Counts until a leader has put a membership on disk."""
+    """Whether it began as a cluster of one, or from a backup."""
+    joined: bool = False
+    """Whether it began by waiting to be added to a cluster."""
 
     @property
     def number(self) -> int:
@@ -75,11 +77,17 @@ class DataFolder:
 
     @classmethod
     def open(
-        cls, path: Path, *, cluster: str, node: NodeId, decides_alone: bool = True
+        cls,
+        path: Path,
+        *,
+        cluster: str,
+        node: NodeId,
+        decides_alone: bool = True,
+        joined: bool = False,
     ) -> DataFolder:
         """Open the folder of `node` of `cluster`; create it if it is not there or empty.
 
-        `decides_alone` is noted in a new one.
+        `decides_alone` and `joined` are noted in a new one.
 
         Raises:
             SetupError: it is in use, belongs to another node or cluster, was written by a newer
@@ -90,10 +98,14 @@ class DataFolder:
             _make_folder(path)
         except OSError as error:
             raise _unusable(path, error) from error
-        return cls._opened(
-            path,
-            lambda: _checked(path, cluster, node) or _created(path, cluster, node, decides_alone),
-        )
+
+        def created() -> Identity:
+            new = _prepared(path, cluster, node)
+            identity = replace(new, decides_alone=decides_alone, joined=joined)
+            _settled(path, identity)  # last: without it the rest counts for nothing
+            return identity
+
+        return cls._opened(path, lambda: _checked(path, cluster, node) or created())
 
     @classmethod
     def open_existing(cls, path: Path) -> DataFolder:
@@ -269,16 +281,10 @@ def _parsed(place: Path, data: bytes) -> Identity:
             )
         case {"format": 1, "cluster": str(cluster), "node": str(node), "salt": int(salt), **more}:
             is_begun, alone = more.get("log_is_begun") is True, more.get("decides_alone")
-            return Identity(cluster, node, salt, is_begun, alone is not False)
+            joined = more.get("joined") is True
+            return Identity(cluster, node, salt, is_begun, alone is not False, joined)
         case _:
             raise SetupError(f"{place}: cannot be read. Bring it back from a copy, or {_AFRESH}")
-
-
-def _created(path: Path, cluster: str, node: NodeId, decides_alone: bool) -> Identity:
-    """Make a new folder. The identity comes last: without it the rest counts for nothing."""
-    identity = replace(_prepared(path, cluster, node), decides_alone=decides_alone)
-    _settled(path, identity)
-    return identity
 
 
 def _prepared(path: Path, cluster: str, node: NodeId) -> Identity:
@@ -296,6 +302,7 @@ def _settled(path: Path, identity: Identity) -> None:
         "salt": identity.salt,
         "log_is_begun": identity.log_is_begun,
         "decides_alone": identity.decides_alone,
+        "joined": identity.joined,
     }
     draft = path / _DRAFT
     with draft.open("w", encoding="utf-8") as file:

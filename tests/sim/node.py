@@ -16,6 +16,7 @@ from coordsvc.base.errors import CoordsvcError, CorruptData, DiskFailed, DiskFul
 from coordsvc.base.ids import Millis, NodeId
 from coordsvc.base.vocabulary import codes
 from coordsvc.protocols.native.hall import Hall
+from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.recover import recover
@@ -142,7 +143,9 @@ class SimServer:
         )
         self.vault = Vault(SnapshotStore.open(machine.snapshots, self.log))
         joins = self.name not in settings.members
-        recovered = recover(wal, self.vault, Membership(()) if joins else settings.bootstrap)
+        bootstrap = Membership(()) if joins else settings.bootstrap
+        origin = Origin(machine.number, joins, decides_alone=bootstrap.voters == (self.name,))
+        recovered = recover(wal, self.vault, bootstrap, origin)
         machine.check_damage()
         self.replica = self._made_replica(recovered)
         self.disk = LogDisk(wal, self)

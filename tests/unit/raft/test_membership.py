@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from coordsvc.raft import membership as rules
-from coordsvc.raft.membership import Members
+from coordsvc.raft.membership import Members, Origin
 from coordsvc.raft.messages import (
     COMMAND,
     MEMBERSHIP,
@@ -118,3 +118,25 @@ def test_a_snapshot_replaces_all() -> None:
     members = Members(0, ABC)
     members.reset(50, Membership(("z",)))
     assert (members.index, members.current.voters) == (50, ("z",))
+
+
+ALONE, AMONG, JOINED = Origin(7), Origin(7, decides_alone=False), Origin(7, True, False)
+
+
+@pytest.mark.parametrize(
+    ("voters", "noted", "meant"),
+    [
+        ("a", 7, [ALONE, AMONG, JOINED]),
+        ("abc", 7, [ALONE, AMONG, JOINED]),
+        ("bc", 7, []),
+        ("a", 8, []),
+        ("abc", 8, []),
+        ("a", 0, [ALONE]),  # as in the snapshot with which a restored cluster begins
+        ("abc", 0, [ALONE, AMONG]),
+    ],
+)
+def test_a_vote_is_of_the_folder_that_is_noted_or_else_of_one_that_was_there_first(
+    voters: str, noted: int, meant: list[Origin]
+) -> None:
+    membership = Membership(tuple(voters), infos=(MemberInfo("a", noted),))
+    assert [each for each in (ALONE, AMONG, JOINED) if each.is_voter(membership, "a")] == meant

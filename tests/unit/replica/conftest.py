@@ -10,6 +10,7 @@ import pytest
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.peer import codec
+from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.codec import command_prefix
@@ -112,6 +113,7 @@ class Member:
         self.membership = Membership(tuple(sorted(members)))
         own = MemberInfo(name, number, f"{name}:2281", f"{name}:2181", f"{name}:8181")
         self.settings = replace(settings, own=own) if number else settings
+        self.origin = Origin(number, not members, decides_alone=tuple(members) == (name,))
         self.log_files = SimFiles(random.Random(f"log {name} {seed}"))
         self.snapshot_files = SimFiles(random.Random(f"snapshots {name} {seed}"))
         self.chance = random.Random(f"raft {name} {seed}")
@@ -131,7 +133,7 @@ class Member:
         self.replica = Replica(
             self.name,
             self.settings,
-            recover(self.wal, self.vault, self.membership),
+            recover(self.wal, self.vault, self.membership, self.origin),
             chance=self.chance,
             log=SilentLogger(),
             now=self.cluster.now,

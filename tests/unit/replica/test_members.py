@@ -355,3 +355,13 @@ def test_a_restarted_member_goes_by_the_membership_on_its_disk(three):
     assert voters(three, name) == ("a", "b", "c", "d")
     three.advance(1_000)
     assert three[name].raft.leader == three.leader
+
+
+def test_the_answer_to_an_order_of_an_earlier_life_is_not_taken_for_that_to_a_new_one(three):
+    leader, asker = three.leader, three.followers[0]
+    change(three, leader, add=(newcomer("d"),))
+    ask(three, asker, MembersChange(promote=("d",)))  # which waits for d, and is refused
+    three.advance(100)
+    three.stop(asker)
+    three.start(asker)
+    assert change(three, asker, ms=2_000, remove=("d",)).fault is None

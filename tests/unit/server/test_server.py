@@ -7,8 +7,12 @@ import pytest
 
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
+from coordsvc.raft.membership import entry_of
+from coordsvc.raft.messages import AppendRequest, Membership
+from coordsvc.raft.node import Role
 from coordsvc.server.addresses import Address
 from coordsvc.server.config import resolve
+from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server, listening
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire import codes, ops
@@ -180,6 +184,17 @@ async def test_who_has_had_no_leader_yet_does_not_forget_the_others(three, optio
     settings = resolve(flags=first | {"members": "", "join": "false"}, environment={}).settings
     with pytest.raises(SetupError, match="the same members"):
         Server(settings, SilentLogger())
+
+
+@pytest.mark.parametrize(("join", "voters"), [("false", ["n1"]), ("true", ["n1", "n2"])])
+async def test_who_came_later_does_not_stand_by_the_first_membership(three, join, voters):
+    three.flags["n1"]["join"] = join
+    raft = (await three.start("n1")).replica.raft
+    first = entry_of(Membership(tuple(voters)), 1, 0)
+    now = monotonic_ms()
+    raft.step("n2", AppendRequest(1, 0, 0, 1, [first]), now)
+    raft.wake(now + 10_000)
+    assert (raft.membership.voters, raft.role) == (tuple(voters), Role.FOLLOWER)
 
 
 async def test_who_has_had_a_leader_knows_the_others(three):

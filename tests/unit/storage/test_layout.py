@@ -41,6 +41,13 @@ def test_a_new_folder_is_made_with_an_identity_of_its_own(tmp_path):
     two.close()
 
 
+def test_how_a_folder_began_stays_whatever_is_said_later(tmp_path):
+    DataFolder.open(tmp_path, cluster="cell", node="n1", decides_alone=False, joined=True).close()
+    again = opened(tmp_path)
+    again.close()
+    assert (again.identity.decides_alone, again.identity.joined) == (False, True)
+
+
 def test_the_identity_stays(path):
     first = opened(path)
     first.close()

@@ -1,0 +1,84 @@
+"""A member that has lost its folder catches up through memberships that meant the lost one."""
+
+import pytest
+
+from coordsvc.raft.messages import AppendRequest, MemberInfo
+from coordsvc.replica.changes import MembersChange, replacement_of
+from tests.unit.replica.conftest import Cluster
+
+
+def ordered(cluster, change):
+    outcomes = []
+    cluster[cluster.leader].change_members(change, outcomes.append)
+    cluster.advance(500)
+    assert [outcome.fault for outcome in outcomes] == [None]
+
+
+def grown(founders, later):
+    """Return a cluster that began with `founders`, and is led by the last that came later."""
+    cluster = Cluster(founders, known=True, kept=1_000)
+    for name in later:
+        ordered(cluster, MembersChange(add=(MemberInfo(name, joins=True),)))
+        cluster.join(name)
+        cluster.advance(1_000)
+    assert cluster[cluster.leader].hand_over(cluster.now, later[-1])
+    cluster.advance(500)
+    return cluster
+
+
+def replace(cluster, name):
+    ordered(cluster, replacement_of(cluster[cluster.leader].raft.membership, name, None))
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["the leader is gone", "it restarts"])
+@pytest.mark.parametrize("members", ["", "abc"], ids=["joins", "names the others"])
+def test_a_founder_does_not_lead_by_the_past_however_far_it_has_come(members, restarts):
+    cluster = grown("a", "bc")
+    cluster.stop("a")
+    replace(cluster, "a")
+    raft, was_alone = cluster["c"].raft, False
+    for last in range(1, raft.last_index + 1):
+        cluster.wipe("a", members)
+        cluster.isolate("a")
+        past = AppendRequest(raft.term, 0, 0, last, raft.entries(1, last))
+        cluster["a"].receive("c", past, cluster.now)
+        cluster.settle()
+        if restarts:
+            cluster.members["a"].boot()
+        cluster.advance(2_000)
+        assert cluster["a"].raft.last_index == last
+        assert not cluster["a"].leading
+        was_alone |= cluster["a"].raft.membership.voters == ("a",)
+    assert was_alone
+    cluster.rejoin("a")
+    cluster.advance(3_000)
+    assert cluster["c"].hand_over(cluster.now, "a")
+    cluster.advance(500)
+    assert cluster.leader == "a"
+
+
+@pytest.fixture
+def begun_anew():
+    """Return a cluster of which the founder has begun alone once more, unseen by the others."""
+    cluster = grown("a", "bc")
+    cluster.down |= {"b", "c"}
+    cluster.wipe("a", "a")
+    cluster.down.clear()
+    cluster.advance(500)
+    assert cluster["a"].leading
+    return cluster
+
+
+def test_a_founder_that_has_begun_anew_leads_no_longer_when_it_meets_the_others(begun_anew):
+    begun_anew.rejoin("a")
+    begun_anew.advance(2_000)
+    assert not begun_anew["a"].leading
+    assert "another data folder" in begun_anew["a"].members.gate.standing
+
+
+def test_nor_is_what_it_has_made_meanwhile_taken_for_the_beginning_of_theirs(begun_anew):
+    founder, leader = begun_anew["a"], begun_anew["c"]
+    leader.change_members(replacement_of(leader.raft.membership, "a", None), lambda _: None)
+    begun_anew.advance(500)
+    assert leader.raft.membership.learners == ("a",)
+    assert "--join" in founder.members.gate.refusal_of(leader.members.gate.greeting()).text
