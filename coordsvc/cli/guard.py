@@ -3,7 +3,8 @@
 The child has a process group of its own, and the terminal if there is one. When the claim is
 gone, it gets SIGTERM and GRACE_MS later SIGKILL. When the lease cannot be renewed, SIGTERM comes
 so early that the child is certainly dead before anybody else can be given the lock. If this process
-is killed, a shell that waits for nothing else does the same.
+is killed, a shell that waits for nothing else does the same. What a child that was ended has
+started does not outlive the claim either: a shell dies at once, and its job may clean up.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from coordsvc_client.silence import NEVER
 
 GRACE_MS: Final = 5_000
 """Between SIGTERM and SIGKILL; at most a third of the session's timeout."""
+LOOK_MS: Final = 20
+"""Between looks at processes that are no children of ours: no signal tells of their end."""
 FORWARDED: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 STOPS_OF_TERMINAL: Final = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 """Ctrl-Z, and what we get when a pager behind us in a pipeline wants the terminal."""
@@ -67,6 +70,7 @@ class GuardedChild:
         self._grace_ms = min(GRACE_MS, connection.conversation.lease.timeout_ms // 3)
         self._kill_at = NEVER
         self._forward: list[int] = []
+        self._is_signalled = False
         self._to_heir: int | None = None
         self._groups: set[int] = set()  # of the child and of what it has started
         self._command = command
@@ -92,8 +96,6 @@ class GuardedChild:
                 self._kill_all()  # nobody is left to end it in time
                 child.wait()
                 raise
-        if self.lost:
-            self._kill_all()  # whatever it has left behind
         return code if code >= 0 else 128 - code
 
     def _start(self) -> subprocess.Popen[bytes]:
@@ -141,20 +143,41 @@ class GuardedChild:
     def _wait(self, child: subprocess.Popen[bytes], woken: socket.socket) -> int:
         code = child.poll()
         while code is None:
-            self._connection.turn(self._next_look(), also=[woken.fileno()])
-            with contextlib.suppress(BlockingIOError):
-                woken.recv(4096)
-            for number in self._forward:
-                _signal(child.pid, number)
-                _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it
-            self._forward.clear()
-            _keep_going(child)
-            self._end_if_unsafe(child, clock_ms())
+            self._turn(child, woken, NEVER)
             code = child.poll()
+        if self.lost or self._is_signalled or code < 0:
+            self._see_off(child, woken)
         return code
 
-    def _next_look(self) -> int:
-        return min(self._kill_at, self._doubtful_at()) if not self.lost else self._kill_at
+    def _turn(self, child: subprocess.Popen[bytes], woken: socket.socket, until: int) -> None:
+        """Keep the lease until something happens; pass signals on; end the child if need be."""
+        due = self._kill_at if self.lost else self._doubtful_at()
+        self._connection.turn(min(until, due), also=[woken.fileno()])
+        with contextlib.suppress(BlockingIOError):
+            woken.recv(4096)
+        self._groups = set(filter(_lives, self._groups))  # the number may be given to another
+        while self._forward:
+            self._is_signalled = True
+            self._groups = with_descendants(self._groups)  # while their parents live
+            _signal(child.pid, self._forward.pop(0))
+            _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it
+        _keep_going(child)
+        self._end_if_unsafe(child, clock_ms())
+
+    def _see_off(self, child: subprocess.Popen[bytes], woken: socket.socket) -> None:
+        """Give what the child has left behind its grace, and kill what is left of it then."""
+        until = clock_ms() + self._grace_ms
+
+        def outwait(groups: set[int]) -> None:
+            while groups & self._groups and clock_ms() < until:
+                self._turn(child, woken, min(until, clock_ms() + LOOK_MS))
+
+        self._groups = set(filter(_lives, self._groups))
+        outwait({child.pid})
+        for group in self._groups - {child.pid}:  # nobody is left to pass the word on to them
+            _signal(group, signal.SIGTERM)
+        outwait(self._groups)
+        self._kill_all()
 
     def _doubtful_at(self) -> int:
         """Return from when the child could not be ended in time any more."""
@@ -173,7 +196,8 @@ class GuardedChild:
             self._tell_heir(child.pid)
             self._find_groups()  # now, for the child may end before what it has started
             _signal(child.pid, signal.SIGTERM)  # to pass it on is its business: twice cuts short
-            _signal(child.pid, signal.SIGCONT)
+            for group in self._groups:
+                _signal(group, signal.SIGCONT)
 
     def _find_groups(self) -> None:
         """Stop the groups that are known, for it takes time, and add those they have started."""
@@ -188,7 +212,10 @@ class GuardedChild:
 
     @contextlib.contextmanager
     def _signals(self) -> Iterator[socket.socket]:
-        """Have signals wake the loop; those of FORWARDED go on to the child."""
+        """Have signals wake the loop; those of FORWARDED go on to the child.
+
+        One of these that is ignored, as by `nohup`, stays so, and the child inherits that.
+        """
 
         def keep(number: int, _frame: FrameType | None) -> None:
             if number in FORWARDED:
@@ -197,7 +224,8 @@ class GuardedChild:
         woken, waker = socket.socketpair()
         woken.setblocking(False)
         waker.setblocking(False)
-        before = {number: signal.signal(number, keep) for number in CAUGHT}
+        ignored = [each for each in FORWARDED if signal.getsignal(each) is signal.SIG_IGN]
+        before = {each: signal.signal(each, keep) for each in CAUGHT if each not in ignored}
         wakeup_before = signal.set_wakeup_fd(waker.fileno(), warn_on_full_buffer=False)
         try:
             yield woken
@@ -212,6 +240,15 @@ class GuardedChild:
 def _signal(group: int, number: int) -> None:
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(group, number)
+
+
+def _lives(group: int) -> bool:
+    """Tell whether a process of the group is left."""
+    try:
+        os.killpg(group, 0)
+    except OSError as error:
+        return isinstance(error, PermissionError)  # it is another user's, as behind sudo
+    return True
 
 
 def _is_lent(to_group: int) -> bool:

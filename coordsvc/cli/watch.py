@@ -34,6 +34,7 @@ def watch(
     options = shared()
     mode = ops.WATCH_SUBTREE if recursive else ops.WATCH_NODE
     with options.reader() as connection, failures(path):
+        connection.open(timeout_s=options.timeout_s)
         for change in connection.watch(path, mode=mode, since=since or 0):
             if command:
                 _run(command, change)

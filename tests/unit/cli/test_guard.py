@@ -82,7 +82,8 @@ def test_a_command_that_does_not_listen_is_killed(held, server, monkeypatch, tmp
 
 
 @pytest.mark.parametrize("group", ["", "os.setsid();"], ids=["in its group", "in another"])
-def test_what_the_command_has_started_is_ended_with_it(held, server, tmp_path, group):
+def test_what_the_command_has_started_is_ended_with_it(held, server, tmp_path, group, monkeypatch):
+    monkeypatch.setattr(guard, "GRACE_MS", 300)
     pid_file = tmp_path / "pid"
     tell = f"echo $$ > {pid_file}.new; mv {pid_file}.new {pid_file}"
     started = f"import os; {group} os.execlp('sh', 'sh', '-c', '{tell}; exec sleep 60')"
@@ -327,10 +328,12 @@ def test_a_grace_that_has_begun_does_not_begin_again_if_who_guards_is_killed(ser
     ours.stdout.close()
 
 
-def test_nothing_runs_while_others_are_looked_for_and_they_get_no_sigterm_of_ours(
+def test_nothing_runs_while_others_are_looked_for_and_their_sigterm_comes_last(
     held, server, monkeypatch
 ):
-    done, send, other = [], guard._signal, -7
+    done, send, lives, other = [], guard._signal, guard._lives, -7
+    monkeypatch.setattr(guard, "GRACE_MS", 300)
+    monkeypatch.setattr(guard, "_lives", lambda group: group == other or lives(group))
     monkeypatch.setattr(
         guard, "with_descendants", lambda ours: done.append("look") or ours | {other}
     )
@@ -345,4 +348,73 @@ def test_nothing_runs_while_others_are_looked_for_and_they_get_no_sigterm_of_our
     child_of(held, "sleep", "60").run()
     assert done[:3] == [(False, signal.SIGSTOP), "look", (False, signal.SIGTERM)]
     to_other = [each[1] for each in done if each[0] is True]
-    assert to_other == [signal.SIGSTOP, signal.SIGKILL]
+    assert to_other[:4] == [signal.SIGCONT, signal.SIGTERM, signal.SIGSTOP, signal.SIGKILL]
+
+
+SOON = f"from coordsvc.cli import guard; guard.GRACE_MS = 1_500; {COORDCTL}"
+JOB = """
+import os, signal, sys, time
+def end(*_):
+    time.sleep(float(sys.argv[1]))
+    open(sys.argv[2], "a").write(sys.argv[3])
+    sys.exit()
+signal.signal(signal.SIGTERM, end)
+if sys.argv[3] == "apart":
+    os.setpgid(0, 0)
+os.write(1, b"%d\\n" % os.getpid())
+time.sleep(60)
+"""
+
+
+def job_of_a_shell(server, log, group, clean_up_s):
+    """Return the real program, and the job that its command has started."""
+    script = f"{sys.executable} -c {quote(JOB)} {clean_up_s} {log} {group}; echo done"
+    ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
+    with ours.stdout:
+        return ours, int(ours.stdout.readline())
+
+
+@pytest.mark.parametrize("group", ["together", "apart"])
+@pytest.mark.parametrize("why", ["terminated", "lost"])
+def test_the_job_of_a_shell_that_is_ended_cleans_up_before_the_lock_goes(
+    server, tmp_path, group, why
+):
+    ours, _ = job_of_a_shell(server, tmp_path / "log", group, 0.2)
+    ours.terminate() if why == "terminated" else break_lock(server)
+    ours.wait(10)
+    assert (tmp_path / "log").read_text() == group
+
+
+def test_a_job_apart_is_told_when_those_have_ended_who_might_tell_it_themselves(server, tmp_path):
+    job = f"{sys.executable} -c {quote(JOB)}"
+    log = tmp_path / "log"
+    script = f"trap 'exit 0' TERM; {job} 0.3 {log} together & {job} 0 {log} apart & wait"
+    ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
+    with ours.stdout:
+        assert all(ours.stdout.readline() for _ in range(2))
+    ours.terminate()
+    assert ours.wait(10) == 0
+    assert log.read_text().startswith("together")
+
+
+def test_one_that_takes_too_long_is_killed_also_if_its_shell_was_ended_by_another(server, tmp_path):
+    ours, job = job_of_a_shell(server, tmp_path / "log", "together", 60)
+    os.kill(os.getpgid(job), signal.SIGKILL)
+    assert ours.wait(10) == 128 + signal.SIGKILL
+    until = time.monotonic() + 5
+    while time.monotonic() < until and is_alive(job):
+        time.sleep(0.005)
+    assert not is_alive(job)
+
+
+def test_what_a_command_leaves_running_when_it_ends_by_itself_is_left_alone(held, tmp_path):
+    assert child_of(held, "sh", "-c", f"sleep 60 & echo $! > {tmp_path}/pid").run() == 0
+    left = int((tmp_path / "pid").read_text())
+    time.sleep(0.05)
+    assert is_alive(left)
+    os.kill(left, signal.SIGKILL)
+
+
+def test_a_hang_up_that_is_ignored_stays_so_for_both(server):
+    nohup = f"import signal; signal.signal(signal.SIGHUP, signal.SIG_IGN); {COORDCTL}"
+    assert coordctl_lock(server, "kill -HUP $PPID $$; exit 4", program=nohup).wait(10) == 4

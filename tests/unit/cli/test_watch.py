@@ -1,9 +1,11 @@
 import json
+import socket
 import sys
 
 import pytest
 
 from coordsvc.base.vocabulary import codes, ops
+from coordsvc.cli.exits import UNREACHABLE
 from tests.unit.fakeserver import STAT
 
 
@@ -55,3 +57,10 @@ def test_a_command_that_fails_is_told(ctl):
     result = ctl("watch", "/a", "-1", "--", sys.executable, "-c", "raise SystemExit(4)")
     assert "ended with exit code 4" in result.stderr
     assert result.exit_code == 0
+
+
+def test_a_server_that_never_answers_is_not_watched_in_silence(ctl):
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        place = f"127.0.0.1:{mute.getsockname()[1]}"
+        result = ctl("watch", "/a", "--timeout", "0.3", "--endpoints", place)
+    assert result.exit_code == UNREACHABLE
