@@ -23,11 +23,11 @@ class Interrupted(BaseException):
     """Stands for a cancellation where `wait_for` drops each; no `except Exception` takes it."""
 
 
-def is_interrupted(error: BaseException | None) -> bool:
-    """Tell whether it is `Interrupted` and nothing else, also in the group of a `TaskGroup`."""
-    if isinstance(error, BaseExceptionGroup):
-        return error.split(Interrupted)[1] is None
-    return isinstance(error, Interrupted)
+def without_interrupted(error: BaseException) -> BaseException:
+    """Return what would have been raised if `Interrupted` were the cancellation it stands for."""
+    if isinstance(error, BaseExceptionGroup) and error.subgroup(Interrupted) is not None:
+        return error.split(Interrupted)[1] or asyncio.CancelledError()  # as a `TaskGroup` has it
+    return asyncio.CancelledError() if isinstance(error, Interrupted) else error
 
 
 class _Waiting(NamedTuple):

@@ -7,12 +7,48 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Coroutine
-from concurrent.futures import CancelledError, Future
-from typing import TypeVar
+from typing import Generic, TypeVar
 
 from coordsvc_client.errors import Closed
 
 T = TypeVar("T")
+
+
+class _Outcome(Generic[T]):
+    """What becomes of a coroutine, for another thread to wait for.
+
+    Not a `concurrent.futures.Future`: a `KeyboardInterrupt` can leave the lock of that held, and
+    then the loop hangs for ever when it has the answer.
+    """
+
+    def __init__(self) -> None:
+        self._task: asyncio.Task[T] | None = None
+        self._results: list[T] = []
+        self._error: BaseException | None = None
+        self._ended = threading.Lock()
+        self._ended.acquire()
+
+    def begin(self, coroutine: Coroutine[object, object, T]) -> None:
+        """Run it; to be called in the loop."""
+        self._task = asyncio.create_task(coroutine)
+        self._task.add_done_callback(self._end)
+
+    def _end(self, task: asyncio.Task[T]) -> None:
+        self._task = None  # to be freed here: that runs code which would swallow an interruption
+        self._error = Closed("the client has been closed") if task.cancelled() else task.exception()
+        if self._error is None:
+            self._results.append(task.result())
+        self._ended.release()
+
+    def wait(self) -> None:
+        """Return when it has ended."""
+        self._ended.acquire()
+
+    def result(self) -> T:
+        """Return or raise what it did."""
+        if self._error is not None:
+            raise self._error
+        return self._results[0]
 
 
 class LoopThread:
@@ -75,23 +111,22 @@ class LoopThread:
         except (RuntimeError, Closed):
             coroutine.close()
             raise
-        future: Future[T] | None = None
         try:
-            future = self._hand_over(coroutine)
-            return future.result()
-        except CancelledError:
-            raise Closed("the client has been closed") from None
+            outcome = self._hand_over(coroutine)
+            outcome.wait()
         except BaseException:
-            if future is None or not future.done():  # None: it may be on its way all the same
-                self.post(_cancel(coroutine))
+            self.post(_cancel(coroutine))
             raise
+        return outcome.result()
 
-    def _hand_over(self, coroutine: Coroutine[object, object, T]) -> Future[T]:
+    def _hand_over(self, coroutine: Coroutine[object, object, T]) -> _Outcome[T]:
+        outcome: _Outcome[T] = _Outcome()
         with self._submitting:
             if self._stopped:
                 coroutine.close()
                 raise Closed("the client has been closed")
-            return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
+            self.loop.call_soon_threadsafe(outcome.begin, coroutine)
+        return outcome
 
     def take(
         self,

@@ -21,7 +21,7 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
-from coordsvc_client.interruption import Interruption, is_interrupted
+from coordsvc_client.interruption import Interruption, without_interrupted
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
@@ -271,10 +271,9 @@ class Lock:
         traceback: TracebackType | None,
     ) -> None:
         """Give the lock back, or tell that it was lost."""
-        if exc is not None and is_interrupted(exc):
-            cancelled = asyncio.CancelledError()
-            await self.__aexit__(type(cancelled), cancelled, None)
-            raise cancelled from exc
+        if exc is not None and (meant := without_interrupted(exc)) is not exc:
+            await self.__aexit__(type(meant), meant, None)
+            raise meant from exc
         held, task = self.held, self._task
         assert held is not None
         assert task is not None

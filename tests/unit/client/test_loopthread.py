@@ -2,11 +2,11 @@ import asyncio
 import multiprocessing
 import subprocess
 import sys
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from coordsvc_client import Closed, LockLost, sync
+from coordsvc_client import Closed, LockLost, loopthread, sync
 from coordsvc_client.loopthread import LoopThread
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import STAT
@@ -134,19 +134,47 @@ def test_a_callback_that_wants_to_exit_does_not_end_the_thread():
     assert "cannot end the program" in reported[0]["message"]
 
 
+def test_an_interruption_at_any_point_of_a_call_leaves_nothing_running_and_nothing_held():
+    """Python looks for signals when it enters a function, and when one written in C returns."""
+    thread, points = LoopThread(), 0
+
+    def interrupt(_frame, event, _argument):
+        nonlocal left
+        left -= event in ("call", "c_return")
+        if left < 0:
+            raise KeyboardInterrupt  # which also ends the profiling
+
+    while True:
+        left, waiting = points, asyncio.sleep(0.002)
+        try:
+            sys.setprofile(interrupt)
+            thread.call(waiting)
+            sys.setprofile(None)
+        except KeyboardInterrupt:
+            points += 1
+        else:
+            break
+        asyncio.run_coroutine_threadsafe(asyncio.sleep(0.005), thread.loop).result(10)
+        assert not asyncio.all_tasks(thread.loop)
+        waiting.close()  # it may not have been handed over
+    assert points > 10
+    thread.stop()
+
+
 @pytest.mark.parametrize("handed_over", [True, False])
 def test_an_interruption_while_a_call_is_handed_over_leaves_nothing_running(
     monkeypatch, handed_over
 ):
-    thread, hand_over = LoopThread(), asyncio.run_coroutine_threadsafe
+    thread = LoopThread()
+    hand_over = thread.loop.call_soon_threadsafe
 
-    def interrupted(coroutine, loop):
+    def interrupted(*call):
         monkeypatch.undo()
         if handed_over:
-            hand_over(coroutine, loop)
+            hand_over(*call)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(asyncio, "run_coroutine_threadsafe", interrupted)
+    monkeypatch.setattr(thread.loop, "call_soon_threadsafe", interrupted)
     waiting = asyncio.sleep(1_000)
     with pytest.raises(KeyboardInterrupt):
         thread.call(waiting)
@@ -158,11 +186,11 @@ def test_an_interruption_while_a_call_is_handed_over_leaves_nothing_running(
 def test_so_does_one_while_its_answer_is_waited_for(monkeypatch):
     thread, waiting = LoopThread(), asyncio.sleep(1_000)
 
-    def interrupted(_future):
+    def interrupted(_outcome):
         monkeypatch.undo()
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(Future, "result", interrupted)
+    monkeypatch.setattr(loopthread._Outcome, "wait", interrupted)
     with pytest.raises(KeyboardInterrupt):
         thread.call(waiting)
     thread.call(asyncio.sleep(0.01))

@@ -81,3 +81,26 @@ async def test_nor_one_whose_results_are_always_there(within):
         assert caught.value.token == held.token
         assert asyncio.current_task().cancelling() == 0
         await asyncio.sleep(60)
+
+
+@virtual
+async def test_what_a_task_group_raises_meanwhile_is_an_ordinary_exception():
+    async def fail_to_clean_up():
+        try:
+            await asyncio.Future()
+        finally:
+            raise ValueError
+
+    cluster, there = FakeCluster(), asyncio.Future()
+    there.set_result(None)
+    async with await cluster.connect() as c, await cluster.connect() as other:
+        with pytest.raises(ExceptionGroup) as caught:
+            async with c.lock("/l"), asyncio.TaskGroup() as tasks:
+                tasks.create_task(fail_to_clean_up())
+                await asyncio.sleep(0)
+                cluster.do_break(other.session, "/l", "")
+                for _ in range(100):
+                    await asyncio.wait_for(there, 5)
+                await asyncio.sleep(1)
+        assert [type(each) for each in caught.value.exceptions] == [ValueError]
+        assert "/l" in caught.value.__notes__[0]
