@@ -31,7 +31,8 @@ them take the node in afresh:
 
     coordctl members replace NODE
 
-Only if no other member is left, or all that is behind the cut is known to be elsewhere:
+If no other member is left, see `coordsvc force-new-cluster`. Only if all that is behind the cut is
+known to be elsewhere:
 
     coordsvc repair {folder} --accept-data-loss
 """
@@ -90,7 +91,7 @@ def repair(data_dir: Path, *, accept_data_loss: bool) -> None:
         plan = plan_of(folder, report)
         if plan.action is Action.NOTHING:
             print_line(f"{data_dir}: {plan.says}; nothing was done")
-            sys.exit(DAMAGED_EXIT if report.faults else 0)
+            sys.exit(DAMAGED_EXIT if report.faults or report.log.damage else 0)
         if plan.action is Action.CUT and not accept_data_loss:
             click.echo(f"coordsvc: {data_dir}: {plan.says}\n", err=True)
             click.echo(WARNING.format(folder=data_dir), err=True, nl=False)

@@ -11,6 +11,7 @@ from typing import Final
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ids import Term
 from coordsvc.offline.inspection import FolderReport
+from coordsvc.raft.membership import is_sole_voter
 from coordsvc.raft.messages import HardState
 from coordsvc.replica.codec import decode_hard_state, encode_hard_state
 from coordsvc.replica.restoration import TERM_BUMP
@@ -22,6 +23,10 @@ from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.wal import WriteAheadLog
 
 KEPT: Final = "before-repair-"
+_ALONE: Final = (
+    "this is not cut: the node would decide alone, and give out revisions and fencing tokens a"
+    " second time. If no other member is left, `coordsvc force-new-cluster` goes on above them"
+)
 
 
 class Action(Enum):
@@ -55,7 +60,16 @@ def plan_of(folder: DataFolder, report: FolderReport) -> Plan:
         cuts = f": the next start cuts {torn} bytes that were never acknowledged" if torn else ""
         return Plan(Action.NOTHING, 0, 0, f"the log is sound{cuts}")
     first = report.log.damage[0]
+    if _would_decide_alone(report):
+        return Plan(Action.NOTHING, 0, 0, f"{_cost(report, first)}; {_ALONE}")
     return Plan(Action.CUT, _segment_of(first), first.offset, _cost(report, first))
+
+
+def _would_decide_alone(report: FolderReport) -> bool:
+    """Tell whether it is so by the log before the damage, whatever the cluster has become since."""
+    if not report.membership.voters:
+        return report.identity.decides_alone
+    return is_sole_voter(report.membership, report.identity.node)
 
 
 def _segment_of(damage: Damaged) -> int:

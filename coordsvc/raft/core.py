@@ -43,7 +43,7 @@ LEADER: Final = Role.LEADER
 
 @dataclass(frozen=True, slots=True)
 class RaftSettings:
-    """How patient a node is. The same on all nodes of a cluster."""
+    """How patient a node is. The same on all nodes of a cluster, but while that is changed."""
 
     heartbeat_ms: Millis = 100
     election_ms: Millis = 1_000
@@ -55,6 +55,11 @@ class RaftSettings:
     """Trust clocks to drift no more than `lease_drift_percent` apart. Followers then keep to a
     leader for `election_ms` even when its link breaks or they restart, or a lease would lie."""
     lease_drift_percent: int = 10
+
+    @property
+    def sticky_ms(self) -> Millis:
+        """For how long after a sign of its leader a node votes for no other, come what may."""
+        return self.election_ms if self.lease_reads else 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,7 +165,7 @@ class Core:
         self.transferring = False
         """The leader asked us to campaign; it must not be a reason against us."""
         # Also in term 0: a heartbeat may have been answered before its term was on disk.
-        self.sticky_until: Millis = now + settings.election_ms if settings.lease_reads else now
+        self.sticky_until: Millis = now + settings.sticky_ms
         """Until then votes are refused, because a leader lives (thesis 4.2.3)."""
         self.election_deadline: Millis = NEVER
         self._patience_ms: Millis = settings.election_ms

@@ -52,7 +52,7 @@ class PeerView:
 class RaftNode:
     """Raft without I/O: not thread-safe, not reentrant, deterministic for its inputs."""
 
-    __slots__ = ("_core", "_follower", "_leader")
+    __slots__ = ("_core", "_fickle", "_follower", "_leader")
 
     def __init__(
         self,
@@ -69,6 +69,8 @@ class RaftNode:
         self._core = core
         self._follower = Follower(core)
         self._leader = Leader(core)
+        self._fickle: dict[NodeId, None] = {}
+        """Who may vote for another sooner than a lease of ours would end."""
         candidate = Candidate(core, self._follower.from_leader)
         core.start({FOLLOWER: self._follower, Role.CANDIDATE: candidate, LEADER: self._leader})
 
@@ -202,7 +204,15 @@ class RaftNode:
 
     def leader_lease_until(self) -> Millis:
         """Return until when reads may be served at `commit` without a round: 0 if never."""
-        return self._leader.lease_until() if self._core.role is LEADER else 0
+        core = self._core
+        if self._fickle and any(rules.is_voter(core.membership, each) for each in self._fickle):
+            return 0
+        return self._leader.lease_until() if core.role is LEADER else 0
+
+    @property
+    def sticky_ms(self) -> Millis:
+        """For how long this node keeps to a leader that it has heard: what a lease may count on."""
+        return self._core.settings.sticky_ms
 
     def quorum_owes_from(self, now: Millis) -> Millis:
         """Return since when this leader may be one no longer: no quorum answers. -1: one does."""
@@ -361,6 +371,13 @@ class RaftNode:
             self._leader.link_lost(peer)
         elif core.role is FOLLOWER:
             self._follower.link_lost(peer)
+
+    def told_sticky(self, peer: NodeId, sticky_ms: Millis) -> None:
+        """Note the `sticky_ms` of another: they differ while nodes get new settings in turn."""
+        if sticky_ms < self.sticky_ms:
+            self._fickle[peer] = None
+        else:
+            self._fickle.pop(peer, None)
 
     def link_made(self, peer: NodeId, now: Millis) -> None:
         """Note that a connection to `peer` is open."""

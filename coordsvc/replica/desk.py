@@ -213,7 +213,7 @@ class Desk:
             client.rejected(code, text)
 
     def send_away_unheard(self, unheard_ms: Millis, machine: StateMachine) -> None:
-        """Have those clients go elsewhere of whom the leader has not heard for too long.
+        """Have those clients go elsewhere whose sessions may have ended unseen for too long.
 
         What is answered here without the leader lets ZooKeeper's clients believe in sessions, and
         so in locks, that it may have ended. Native ones leave after the same time by themselves.
@@ -223,7 +223,7 @@ class Desk:
         for session, client in list(self.attached.items()):
             known = machine.sessions.by_id.get(session)
             if known is not None and unheard_ms > known.timeout_ms // DOUBT_SHARE:
-                client.rejected(codes.NO_QUORUM, "the leader may not hear of this server's clients")
+                client.rejected(codes.NO_QUORUM, "this server is out of touch with the leader")
 
     def _forget_pending(self, client: Client) -> None:
         self.pending_bytes -= sum(map(len, client.pending.values()))

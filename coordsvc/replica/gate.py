@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from coordsvc.base.ids import Index, NodeId
+from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.base.ports import Logger
 from coordsvc.raft.membership import is_sole_voter, members_of
 from coordsvc.raft.messages import MemberInfo, Membership
@@ -28,6 +28,8 @@ class Greeting:
     """Of the latest membership it knows."""
     unmet: tuple[NodeId, ...] = ()
     """Members in that membership whose data folder no leader has met yet."""
+    sticky_ms: Millis = 0
+    """For how long a leader's lease may count on it."""
 
 
 class Gate:
@@ -48,7 +50,7 @@ class Gate:
         """Return what this replica says of itself."""
         membership = self._raft.membership
         unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
-        return Greeting(self._own, self._raft.membership_index, tuple(unmet))
+        return Greeting(self._own, self._raft.membership_index, tuple(unmet), self._raft.sticky_ms)
 
     def refusal_of(self, greeting: Greeting) -> Dismissal | None:
         """Return why a link to this member is not wanted; None if it is."""

@@ -225,6 +225,8 @@ class Replica:
     def link_made(self, peer: NodeId, now: Millis, greeting: Greeting | None = None) -> None:
         """A connection to `peer` stands."""
         self.members.link_made(peer, greeting)
+        if greeting is not None:
+            self.raft.told_sticky(peer, greeting.sticky_ms)
         self.snapshots.stop_sending(peer, now)  # what was on its way on an older link is lost
         self.health.link_made(peer, self._effects)
         self.raft.link_made(peer, now)
@@ -468,6 +470,6 @@ class Replica:
         elif now - self._leader_known_at > self.settings.raft.election_ms:
             why = self.members.gate.standing or "no leader is known here"
             self.desk.send_away(codes.NO_QUORUM, why)
-        self.desk.send_away_unheard(self.reads.unheard_ms(now, self.desk.touched), self.machine)
+        self.desk.send_away_unheard(self._rounds.doubt_ms(self.applied, now), self.machine)
         for client, serial, _read in self.reads.tick(now):
             client.read_refused(serial, codes.BEHIND, "this replica has not caught up so far")

@@ -308,7 +308,7 @@ LEASE_READS: Final = Option(
     kinds.SWITCH,
     "false",
     "Let the leader answer reads from its lease, without asking a majority. "
-    "Correct only while clock-drift-ppm holds.",
+    "Correct only while clock-drift-ppm holds; in force once all voters have it.",
 )
 CLOCK_DRIFT_PPM: Final = Option(
     "clock-drift-ppm",

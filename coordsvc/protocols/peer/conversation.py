@@ -4,7 +4,7 @@ Both sides greet first::
 
     ["coordsvc-peer", version, cluster, own name, the other's name,
      number of the own data folder, own addresses [peer, client, http], index of the membership,
-     its voters whose data folders no leader has met]
+     its members whose data folders no leader has met, for how long a lease may count on it]
 
 The side that dialled must be told the name it dialled; a greeting from another cluster ends the
 link before any message is looked at. Whoever is no member, or comes with another data folder than
@@ -86,7 +86,7 @@ class PeerConversation:
         info = said.info
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, said.index]
-        body: bytes = msgpack.packb([*fields, said.unmet])
+        body: bytes = msgpack.packb([*fields, said.unmet, said.sticky_ms])
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
@@ -173,7 +173,9 @@ class PeerConversation:
                 *more,
             ]:
                 unmet = tuple(more[0]) if more and isinstance(more[0], list) else ()
-                told = Greeting(MemberInfo(node, identity, peer, client, http), index, unmet)
+                sticky_ms = more[1] if len(more) > 1 and isinstance(more[1], int) else 0
+                info = MemberInfo(node, identity, peer, client, http)
+                told = Greeting(info, index, unmet, sticky_ms)
             case _:
                 raise RemoteProtocolError("not a greeting of a replica")
         me = self._identity

@@ -97,6 +97,13 @@ def test_a_repair_that_may_lose_something_is_not_done_unasked(place):
     assert run("inspect", place).exit_code == 0
 
 
+def test_nor_at_all_to_one_that_would_decide_alone(place, monkeypatch):
+    monkeypatch.setattr("coordsvc.offline.repair.is_sole_voter", lambda *_: True)
+    spoil(place, 1, 180)
+    result = run("repair", place, "--accept-data-loss")
+    assert (result.exit_code, "force-new-cluster" in result.output) == (1, True)
+
+
 def test_a_repair_that_cannot_help_says_so(place):
     next((place / "snapshots").iterdir()).unlink()
     result = run("repair", place, "--accept-data-loss")

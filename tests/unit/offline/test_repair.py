@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -154,3 +155,18 @@ def test_a_log_that_is_begun_anew_has_the_new_term_from_its_beginning(folder, mo
         patch.setattr(WriteAheadLog, "close", crash)
         mend(folder, report, plan_of(folder, report), now=NOW)
     assert start(folder).raft.hard_state.term > 1_000
+
+
+@pytest.mark.parametrize(
+    ("voters", "began_alone", "is_cut"),
+    [(["n1"], False, False), ([], True, False), ([], False, True), (["n1", "n2"], True, True)],
+)
+def test_the_log_of_one_that_would_decide_alone_is_not_cut(folder, voters, began_alone, is_cut):
+    spoil(segments(folder)[1], 180)
+    identity = replace(folder.identity, decides_alone=began_alone)
+    report = replace(
+        inspect_folder(folder), membership=Membership(tuple(voters)), identity=identity
+    )
+    plan = plan_of(folder, report)
+    assert plan.action is (Action.CUT if is_cut else Action.NOTHING)
+    assert ("force-new-cluster" in plan.says) != is_cut

@@ -1,8 +1,14 @@
 """Rounds of reads: for us, for followers, with and without a leader lease."""
 
+from dataclasses import replace
+
+import pytest
+
+from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.confirming import Confirmations
 from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.messages import ReadIndexReply, ReadIndexRequest
+from tests.unit.replica.conftest import Cluster
 
 
 class Raft:
@@ -90,3 +96,28 @@ def test_without_the_option_a_lease_counts_for_nothing():
     confirmations = Confirmations(raft, watching(), lease_reads=False)
     assert confirmations.ask_for_us("n1", 1, 0) is None
     assert raft.asked == [1]
+
+
+@pytest.mark.parametrize(
+    ("lease_reads", "election_ms", "has_lease"),
+    [(True, 1_000, True), (True, 2_000, True), (True, 500, False), (False, 1_000, False)],
+)
+def test_there_is_a_lease_only_while_all_voters_keep_to_it(lease_reads, election_ms, has_lease):
+    cluster = Cluster(known=True, start=False)
+
+    def restart(name, lease_reads=True, election_ms=1_000):
+        member = cluster.members[name]
+        raft = RaftSettings(election_ms=election_ms, lease_reads=lease_reads)
+        member.settings = replace(member.settings, raft=raft, lease_reads=lease_reads)
+        cluster.stop(name)
+        cluster.start(name)
+        cluster.elect()
+
+    for name in "abc":
+        restart(name)
+    cluster.advance(3_000)
+    leader, other = cluster[cluster.leader], cluster.followers[0]
+    restart(other, lease_reads, election_ms)
+    assert (leader.raft.leader_lease_until() > cluster.now) == has_lease
+    restart(other)
+    assert leader.raft.leader_lease_until() > cluster.now

@@ -17,6 +17,7 @@ class Raft:
         self.committed_membership = committed or membership
         self.membership_index = index
         self.passive = False
+        self.sticky_ms = 0
 
 
 def gate_of(membership=THREE, index=10, committed=None):

@@ -129,3 +129,27 @@ def test_nobody_believes_in_a_session_that_has_ended(seed):
                 replica = member.replica
                 is_there = client.session in replica.machine.sessions.by_id
                 assert is_there or replica.applied <= client.opened, cluster.now
+
+
+def test_nor_at_a_follower_whose_disk_hangs():
+    cluster = Cluster()
+    at = cluster.followers[0]
+    client = Believer(cluster, random.Random(1), 4_000)
+    client.chance.choice = lambda among: at if at in among else among[0]
+    writer = cluster.client(cluster.leader, 60_000)
+
+    def go_on(ms):
+        for _ in range(ms // STEP_MS):
+            writer.put("/x")
+            cluster.advance(STEP_MS)
+            client.step()
+
+    go_on(3_000)
+    first = client.caller
+    assert client.believes
+    cluster.members[at].slow_disk = True
+    go_on(2_000)
+    assert client.caller is first, "while entries come it is of use"
+    go_on(3_500)
+    assert cluster[at].applied < cluster[cluster.leader].applied
+    assert not client.believes

@@ -30,7 +30,7 @@ class Door:
     """A membership of a, b and c at index 5, whose folders are known by number."""
 
     def __init__(self, me, index=5, number=7):
-        self.said = Greeting(MemberInfo(me, number, *PLACES), index, ("z",))
+        self.said = Greeting(MemberInfo(me, number, *PLACES), index, ("z",), 900)
         self.members = {"a": 7, "b": 7, "c": 7}
 
     def greeting(self):
@@ -117,7 +117,7 @@ def test_who_was_dialled_must_answer():
 def test_who_greets_says_where_it_is_and_which_folder_it_has():
     listener = conversation("b")
     listener.receive_data(conversation("a", "b").greeting("b"))
-    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, ("z",))
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, ("z",), 900)
 
 
 def test_a_greeting_may_end_after_the_names():
