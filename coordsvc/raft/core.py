@@ -104,7 +104,6 @@ class Core:
 
     __slots__ = (
         "_actors",
-        "_origin",
         "_patience_ms",
         "_shown_leadership",
         "_shown_membership",
@@ -118,6 +117,7 @@ class Core:
         "me",
         "members",
         "now",
+        "origin",
         "out",
         "passive",
         "role",
@@ -141,7 +141,7 @@ class Core:
     ) -> None:
         snapshot = recovered.snapshot
         self.me = me
-        self._origin = recovered.origin
+        self.origin = recovered.origin
         self.settings = settings
         self.chance = chance
         self.logger = log
@@ -225,12 +225,17 @@ class Core:
         """Tell whether this node may stand for election.
 
         So may one that the newest membership leaves out, until that is known to be committed:
-        its log may be the only one that can finish the change (thesis 4.2.2).
+        its log may be the only one that can finish the change (thesis 4.2.2). Whose folder it has
+        does not matter then: it needs a majority of the new voters, and is none of them.
         """
-        members = self.members
-        is_left_out = members.index > self.commit and not rules.is_voter(members.current, self.me)
-        membership = members.at(self.commit) if is_left_out else members.current
-        return not self.passive and self._origin.is_voter(membership, self.me)
+        members, me = self.members, self.me
+        if self.passive:
+            return False
+        if me in members.current.voters:
+            return self.origin.is_meant_by(members.current, me)
+        return me in members.current.voters_old or (
+            members.index > self.commit and rules.is_voter(members.at(members.index - 1), me)
+        )
 
     def follow(self, term: Term, leader: NodeId | None) -> None:
         """Be a follower in `term`, which is this or a later one."""

@@ -121,6 +121,8 @@ class Follower:
         core = self._core
         if request.term < core.term:
             return False
+        if core.origin.joined and not core.log.last_index:
+            return False  # who counts on it by its name counts on a folder that is lost
         if request.term == core.term and (core.leader or core.vote or sender) != sender:
             return False
         return (request.last_term, request.last_index) >= (core.log.last_term, core.log.last_index)

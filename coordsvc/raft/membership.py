@@ -61,10 +61,8 @@ class Origin:
     decides_alone: bool = True
     """Whether it began as a cluster of one, or from a backup."""
 
-    def is_voter(self, membership: Membership, node: NodeId) -> bool:
-        """Tell whether `node` has a vote there, and this folder is meant by the name."""
-        if not is_voter(membership, node):
-            return False
+    def is_meant_by(self, membership: Membership, node: NodeId) -> bool:
+        """Tell whether the voter `node` of this membership is the one with this folder."""
         noted = membership.info_of(node).identity
         if noted and self.identity:
             return noted == self.identity

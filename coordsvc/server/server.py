@@ -127,6 +127,8 @@ class Server:
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())
 
     def _recover(self, bootstrap: Membership) -> Recovered:
+        if self.folder.identity.joined and bootstrap.voters and not self.wal.recovered.last_index:
+            self.folder.note_founder()  # `join` counts only while the folder is empty
         folder = self.folder.identity
         origin = Origin(folder.number, joined=folder.joined, decides_alone=folder.decides_alone)
         gc.disable()  # nothing of what is loaded is garbage

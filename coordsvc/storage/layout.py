@@ -174,6 +174,20 @@ class DataFolder:
                 _settled(self.path, noted)
                 self.identity = noted
 
+    def note_founder(self) -> None:
+        """Note that it waits no longer to be added to a cluster, but is to begin one.
+
+        Raises:
+            SetupError: that cannot be written.
+
+        """
+        noted = replace(self.identity, joined=False)
+        try:
+            _settled(self.path, noted)
+        except OSError as error:
+            raise _unusable(self.path, error) from error
+        self.identity = noted
+
     def close(self) -> None:
         """Release the lock."""
         os.close(self._lock)

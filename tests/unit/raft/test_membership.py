@@ -128,7 +128,6 @@ ALONE, AMONG, JOINED = Origin(7), Origin(7, decides_alone=False), Origin(7, True
     [
         ("a", 7, [ALONE, AMONG, JOINED]),
         ("abc", 7, [ALONE, AMONG, JOINED]),
-        ("bc", 7, []),
         ("a", 8, []),
         ("abc", 8, []),
         ("a", 0, [ALONE]),  # as in the snapshot with which a restored cluster begins
@@ -139,4 +138,4 @@ def test_a_vote_is_of_the_folder_that_is_noted_or_else_of_one_that_was_there_fir
     voters: str, noted: int, meant: list[Origin]
 ) -> None:
     membership = Membership(tuple(voters), infos=(MemberInfo("a", noted),))
-    assert [each for each in (ALONE, AMONG, JOINED) if each.is_voter(membership, "a")] == meant
+    assert [each for each in (ALONE, AMONG, JOINED) if each.is_meant_by(membership, "a")] == meant

@@ -82,3 +82,42 @@ def test_nor_is_what_it_has_made_meanwhile_taken_for_the_beginning_of_theirs(beg
     begun_anew.advance(500)
     assert leader.raft.membership.learners == ("a",)
     assert "--join" in founder.members.gate.refusal_of(leader.members.gate.greeting()).text
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["goes on", "restarts"])
+@pytest.mark.parametrize("lacks", ["the joint entry", "the last entry"])
+@pytest.mark.parametrize("afresh", [False, True], ids=["removed", "replaced"])
+def test_who_came_later_and_goes_can_finish_that_although_no_folder_is_noted(
+    afresh, lacks, restarts
+):
+    cluster = grown("a", "b")
+    leaver, send = cluster["b"], cluster.send
+    change = replacement_of(leaver.raft.membership, "b", None)
+
+    def send_until_then(sender, receiver, message, encoder):
+        now = leaver.raft.membership
+        if "b" in now.voters or (now.voters_old and lacks == "the last entry"):
+            send(sender, receiver, message, encoder)
+
+    cluster.send = send_until_then
+    leaver.change_members(change if afresh else MembersChange(remove=("b",)), lambda _: None)
+    cluster.advance(3_000)
+    assert leaver.raft.last_index > cluster["a"].raft.last_index
+    cluster.send = send
+    if restarts:
+        cluster.stop("b")
+        cluster.start("b")
+    cluster.advance(10_000)
+    assert any(member.replica.leading for member in cluster.up())
+    assert cluster["a"].raft.membership_index <= cluster["a"].raft.commit
+
+
+def test_who_waits_to_be_added_does_not_vote_for_a_founder_that_has_never_run():
+    cluster = Cluster(known=True, start=False)
+    cluster.stop("c")
+    cluster.elect()
+    cluster.stop("b")
+    cluster.wipe("a", "")
+    cluster.start("c")
+    cluster.advance(10_000)
+    assert not cluster["c"].leading

@@ -197,6 +197,26 @@ async def test_who_came_later_does_not_stand_by_the_first_membership(three, join
     assert (raft.membership.voters, raft.role) == (tuple(voters), Role.FOLLOWER)
 
 
+async def test_who_has_waited_in_vain_to_be_added_can_begin_a_cluster(three):
+    for name, flags in three.flags.items():
+        flags["join"] = "true"
+        await three.start(name)
+        await three.stop(name)
+        flags["join"] = "false"
+    assert await three.start_all()
+
+
+async def test_who_was_added_has_come_later_also_without_the_option(three):
+    three.flags["n3"]["join"] = "true"
+    await three.start_all()
+    caller = await Caller.dial(three.servers["n3"])
+    await caller.next(ops.WELCOME)
+    caller.close()
+    await three.stop("n3")
+    three.flags["n3"]["join"] = "false"
+    assert (await three.start("n3")).folder.identity.joined
+
+
 async def test_who_has_had_a_leader_knows_the_others(three):
     await three.start_all()
     async with asyncio.timeout(10):
