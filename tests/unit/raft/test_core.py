@@ -108,3 +108,13 @@ def test_what_is_quiet_has_nothing_to_take(news: str) -> None:
     assert core.is_quiet
     setattr(core.out, news, True)
     assert not core.is_quiet
+
+
+def test_who_is_left_out_may_campaign_until_that_is_committed() -> None:
+    core = core_of(change(3, Membership(NEW.voters, OLD.voters)))
+    core.commit_to(11)
+    assert core.may_campaign()
+    core.accept(11, [change(3, NEW)])
+    assert core.may_campaign()
+    core.commit_to(12)
+    assert not core.may_campaign()
