@@ -6,7 +6,7 @@ import asyncio
 import os
 import sys
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Generic, TypeVar
 
 from coordsvc_client.errors import Closed
@@ -149,6 +149,23 @@ class LoopThread:
         except BaseException:
             self.post(giving_back())
             raise
+
+    def each(self, items: AsyncIterator[T]) -> Iterator[T]:
+        """Yield what comes over there."""
+
+        async def step() -> T:
+            return await anext(items)
+
+        try:
+            while True:
+                try:
+                    yield self.call(step())
+                except StopAsyncIteration:
+                    return
+        finally:
+            close = getattr(items, "aclose", None)
+            if close is not None:
+                self.post(close())
 
     def post(self, coroutine: Coroutine[object, object, object]) -> None:
         """Run a coroutine over there, behind all that was asked before; do not wait for it."""

@@ -16,16 +16,14 @@ Leaving the body of a lost lock raises `LockLost`. The fencing token protects wh
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import threading
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from coordsvc_client import api
 from coordsvc_client.acl import Acl
 from coordsvc_client.conversation import State
-from coordsvc_client.errors import Closed, LockLost, Timeout
+from coordsvc_client.errors import Timeout
 from coordsvc_client.loopthread import LoopThread
 from coordsvc_client.model import (
     Consistency,
@@ -37,107 +35,13 @@ from coordsvc_client.model import (
     Seconds,
     Stat,
 )
-from coordsvc_client.recipes import election as elections
 from coordsvc_client.recipes import lock as locks
-from coordsvc_client.recipes.election import Leader
 from coordsvc_client.recipes.membership import Member, MemberData
 from coordsvc_client.silence import SILENCE_MS
+from coordsvc_client.sync_recipes import Election, Held, Joined, Lock
 from coordsvc_client.transaction import Txn, TxnResult
 
-T = TypeVar("T")
-
-
-class Held:
-    """A lock that is held, until it is released or lost."""
-
-    def __init__(self, thread: LoopThread, held: locks.Held) -> None:
-        self.path: str = held.path
-        self.token: int = held.token
-        """The fencing token: grows with every grant. Hand it to what the lock protects."""
-        self._thread = thread
-        self._held = held
-
-    def __repr__(self) -> str:
-        """Return path and token."""
-        return repr(self._held)
-
-    @property
-    def lost(self) -> bool:
-        """Whether the lock may be somebody else's: asks the clock, not the network."""
-        return self._held.lost
-
-    @property
-    def released(self) -> bool:
-        """Whether it was given back, rather than lost."""
-        return self._held.released
-
-    def check(self) -> None:
-        """Raise `LockLost` unless the lock is certainly still held."""
-        self._held.check()
-
-    def release(self) -> None:
-        """Give the lock back."""
-        self._thread.finish(self._held.release())
-
-    def release_soon(self) -> None:
-        """Give the lock back without waiting for that."""
-        self._thread.post(self._held.release())
-
-
-class Lock:
-    """`with client.lock(path) as held:`; the body starts only with the lock.
-
-    Several threads may enter one object, as with those of `threading`: each waits for itself.
-    """
-
-    def __init__(
-        self,
-        thread: LoopThread,
-        acquire: Callable[[], Coroutine[object, object, locks.Held]],
-        on_lost: Callable[[], None] | None,
-    ) -> None:
-        self._thread = thread
-        self._acquire = acquire
-        self._on_lost = on_lost
-        self._bodies: list[tuple[int, Held]] = []  # who is inside, by thread
-
-    def __enter__(self) -> Held:
-        """Wait for the lock."""
-        held = Held(self._thread, self._thread.take(self._enter, locks.Held.release))
-        self._bodies.append((threading.get_ident(), held))
-        return held
-
-    def __exit__(
-        self,
-        exc_type: type[BaseException] | None,
-        exc: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """Give the lock back, or tell that it was lost."""
-        held = self._leave()
-        try:
-            lost = held.lost and not held.released
-            with contextlib.suppress(Closed):  # then the end of the session has given it back
-                held.release()
-        except BaseException:
-            held.release_soon()  # an interruption may have come before it was on its way
-            raise
-        if lost and exc is None:
-            raise LockLost("it was lost during the body", path=held.path, token=held.token)
-
-    def _leave(self) -> Held:
-        """Return what the body had that ends: this thread's, unless it was entered in another."""
-        mine = [body for body in self._bodies if body[0] == threading.get_ident()]
-        body = (mine or self._bodies)[-1]
-        self._bodies.remove(body)
-        return body[1]
-
-    async def _enter(self) -> locks.Held:
-        held = await self._acquire()
-        held.has_body = True
-        if self._on_lost is not None:
-            held.on_lost(self._on_lost)
-        return held
+__all__ = ["Client", "Election", "Held", "Joined", "Lock", "Transaction", "connect"]
 
 
 class Transaction:
@@ -209,7 +113,7 @@ class Client:
 
     def nodes(self, path: str, *, consistency: Consistency = "linearizable") -> Iterator[Node]:
         """Yield the children of `path` with their data, in order of name."""
-        return _each(self._thread, self.aio.nodes(path, consistency=consistency))
+        return self._thread.each(self.aio.nodes(path, consistency=consistency))
 
     def create(
         self,
@@ -319,7 +223,7 @@ class Client:
                 await events.aclose()
                 raise Timeout("no server has taken the watch up in time", path=path) from None
 
-        return _each(self._thread, self._thread.call(start()))
+        return self._thread.each(self._thread.call(start()))
 
     def lock(
         self,
@@ -360,7 +264,7 @@ class Client:
 
     def members(self, path: str) -> Iterator[tuple[Member, ...]]:
         """Yield all members of the group at `path`: as they are, and after each change."""
-        return _each(self._thread, self.aio.members(path))
+        return self._thread.each(self.aio.members(path))
 
     def close(self) -> None:
         """End the session, the connection and the thread."""
@@ -384,86 +288,6 @@ class Client:
     ) -> None:
         """Close the client."""
         self.close()
-
-
-class Election:
-    """Leadership of whatever `path` stands for."""
-
-    def __init__(self, thread: LoopThread, election: elections.Election) -> None:
-        self.path: str = election.path
-        self._thread = thread
-        self._election = election
-
-    def campaign(
-        self, *, wait: Seconds | None = None, on_lost: Callable[[], None] | None = None
-    ) -> Lock:
-        """Return `with` for leading. As with a lock, to lose it does not stop the body."""
-        return Lock(self._thread, lambda: self._election.win(wait=wait), on_lost)
-
-    def leader(self) -> Leader | None:
-        """Return who leads now, or None if nobody does or it has not yet announced itself."""
-        return self._thread.call(self._election.leader())
-
-    def observe(self) -> Iterator[Leader | None]:
-        """Yield who leads now, None if nobody does, and after each change; blocks for the next."""
-        return _each(self._thread, self._election.observe())
-
-
-class Joined:
-    """`with client.join(path, data) as me:`; comes back by itself after a lost session."""
-
-    def __init__(
-        self,
-        thread: LoopThread,
-        client: api.Client,
-        path: str,
-        data: MemberData,
-        name: str | None,
-    ) -> None:
-        self._thread = thread
-        self._membership = client.join(path, data, name=name)
-
-    @property
-    def name(self) -> str:
-        """The name of the member's node."""
-        return self._membership.name
-
-    def set(self, data: MemberData) -> None:
-        """Announce something else."""
-        self._thread.call(self._membership.set(data))
-
-    def __enter__(self) -> Self:
-        """Announce the member."""
-        self._thread.take(self._membership.__aenter__, lambda me: me.__aexit__(None, None, None))
-        return self
-
-    def __exit__(
-        self,
-        exc_type: type[BaseException] | None,
-        exc: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """Take the announcement back."""
-        with contextlib.suppress(Closed):  # then it has gone with the session
-            self._thread.finish(self._membership.__aexit__(None, None, None))
-
-
-def _each(thread: LoopThread, items: AsyncIterator[T]) -> Iterator[T]:
-    """Yield what comes over there."""
-
-    async def step() -> T:
-        return await anext(items)
-
-    try:
-        while True:
-            try:
-                yield thread.call(step())
-            except StopAsyncIteration:
-                return
-    finally:
-        close = getattr(items, "aclose", None)
-        if close is not None:
-            thread.post(close())
 
 
 def connect(

@@ -110,7 +110,7 @@ def test_what_is_quiet_has_nothing_to_take(news: str) -> None:
     assert not core.is_quiet
 
 
-def test_who_is_left_out_may_campaign_until_that_is_committed() -> None:
+def test_so_it_may_all_through_the_joint_membership() -> None:
     core = core_of(change(3, Membership(NEW.voters, OLD.voters)))
     core.commit_to(11)
     assert core.may_campaign()

@@ -1,0 +1,171 @@
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+
+import pytest
+
+from coordsvc_client import LockLost, LockNotAcquired, sync
+from coordsvc_client.wire import codes, ops
+from tests.unit.fakeserver import SESSION, STAT
+
+
+def test_a_lock_is_held_and_its_loss_is_told_but_does_not_stop_the_body(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
+    server.answers[ops.RELEASE] = (codes.OK, True)
+    server.answers[ops.LOCK_GET] = (codes.OK, ["/l", [], [], 0])
+    lost = []
+    with sync.connect(server.endpoint) as c:
+        with c.lock("/l", wait=5, on_lost=lambda: lost.append(1)) as held:
+            held.check()
+            assert (held.token, held.path) == (9, "/l")
+            assert repr(held) == "<Held /l token=9>"
+        assert len(server.asked(ops.RELEASE)) == 1
+        with pytest.raises(LockLost), c.lock("/l", on_lost=lambda: lost.append(2)) as held:
+            server.push([ops.LOCK_EVENT, "/l", 9, ops.GONE, 0, 10])
+            while not lost:
+                c.lock_info("/l")
+            with pytest.raises(LockLost):
+                held.check()
+    assert lost == [2]
+
+
+def test_a_leader_takes_its_announcement_back_before_the_lock(server):
+    server.answers |= {
+        ops.ACQUIRE: (codes.OK, [ops.HELD, 9, 9, 0]),
+        ops.CREATE: (codes.OK, ["/e/leader", STAT]),
+        ops.DELETE: (codes.OK, 1),
+        ops.RELEASE: (codes.OK, True),
+    }
+    with sync.connect(server.endpoint) as c:
+        election = c.election("/e", value="me")
+        with election.campaign(wait=5) as term:
+            assert term.token == 9
+            assert server.asked(ops.CREATE)[0][:2] == ["/e/leader", b"me"]
+            assert server.asked(ops.DELETE) == []
+        asked = [request[0] for request in server.requests]
+        assert asked[-3:] == [ops.DELETE, ops.TXN, ops.RELEASE]
+
+
+def test_an_interruption_just_when_the_lock_was_had_gives_it_back(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 11, 12, 0])
+    server.answers |= {ops.RELEASE: (codes.OK, True), ops.STAT: (codes.NO_NODE, None)}
+    with sync.connect(server.endpoint) as c:
+        call = c._thread.call
+
+        def interrupted(coroutine):
+            call(coroutine)
+            raise KeyboardInterrupt
+
+        c._thread.call = interrupted
+        with pytest.raises(KeyboardInterrupt), c.lock("/l"):
+            pytest.fail("it was interrupted before")
+        c._thread.call = call
+        assert c.exists("/") is None
+        assert server.asked(ops.RELEASE) == [["/l", 11]]
+
+
+def test_so_does_one_just_before_it_is_given_back(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 11, 12, 0])
+    server.answers |= {ops.RELEASE: (codes.OK, True), ops.STAT: (codes.NO_NODE, None)}
+
+    def interrupted():
+        raise KeyboardInterrupt
+
+    with sync.connect(server.endpoint) as c:
+        with pytest.raises(KeyboardInterrupt), c.lock("/l") as held:
+            held.release = interrupted
+        assert c.exists("/") is None
+        assert server.asked(ops.RELEASE) == [["/l", 11]]
+
+
+def test_a_thread_that_does_not_get_a_lock_leaves_it_to_the_one_that_has_it(server):
+    answers = iter([(codes.OK, [ops.HELD, 9, 9, 0]), (codes.LOCKED, None)])
+    server.answers[ops.ACQUIRE] = lambda _: next(answers)
+    server.answers |= {ops.RELEASE: (codes.OK, True), ops.STAT: (codes.NO_NODE, None)}
+    with sync.connect(server.endpoint) as c, ThreadPoolExecutor(1) as pool:
+        lock = c.lock("/l", wait=0)
+        with lock as held:
+            with pytest.raises(LockNotAcquired):
+                pool.submit(lock.__enter__).result(timeout=10)
+            assert c.exists("/") is None
+            assert server.asked(ops.RELEASE) == []
+            held.check()
+
+
+def test_each_thread_gives_back_what_it_had_itself(server):
+    answers = iter([(codes.OK, [ops.HELD, 9, 9, 0]), (codes.OK, [ops.HELD, 10, 10, 0])])
+    server.answers[ops.ACQUIRE] = lambda _: next(answers)
+    server.answers[ops.RELEASE] = (codes.OK, True)
+    with sync.connect(server.endpoint) as c, ThreadPoolExecutor(1) as pool:
+        lock = c.lock("/l", shared=True)
+        lock.__enter__()
+        second = pool.submit(lock.__enter__).result(timeout=10)
+        lock.__exit__(None, None, None)
+        second.check()
+        assert server.asked(ops.RELEASE) == [["/l", 9]]
+        lock.__exit__(None, None, None)  # in another thread than it was entered in
+        assert server.asked(ops.RELEASE) == [["/l", 9], ["/l", 10]]
+
+
+@pytest.mark.parametrize("error", [ValueError("mine"), None])
+def test_a_body_whose_client_was_closed_ends_in_the_loss_or_in_its_own_error(server, error):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
+    with sync.connect(server.endpoint) as c:
+        with pytest.raises(LockLost if error is None else ValueError), c.lock("/l"):
+            c.close()
+            if error is not None:
+                raise error
+
+
+def test_a_body_may_give_the_lock_back_before_it_ends(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
+    server.answers[ops.RELEASE] = (codes.OK, True)
+    with sync.connect(server.endpoint) as c:
+        with c.lock("/l") as held:
+            held.release()
+            assert held.released
+        assert server.asked(ops.RELEASE) == [["/l", 9]]
+
+
+@pytest.mark.parametrize("error", [ValueError("mine"), None])
+def test_a_member_whose_client_was_closed_leaves_without_a_word(server, error):
+    server.answers[ops.CREATE] = (codes.OK, ["/web/a", STAT])
+    with sync.connect(server.endpoint) as c:
+        with pytest.raises(ValueError) if error else nullcontext(), c.join("/web", name="a"):
+            c.close()
+            if error is not None:
+                raise error
+
+
+def test_a_lost_lock_is_given_back_when_its_body_has_ended(server):
+    """No thread can be stopped: if the session lives, others are kept out until it leaves."""
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 11, 12, 0])
+    server.answers[ops.PUT] = (codes.OK, [True, STAT])
+    with sync.connect(server.endpoint) as c:
+        link, lost = c.aio.link, threading.Event()
+        now = link.clock
+        with pytest.raises(LockLost), c.lock("/l", on_lost=lost.set):
+            link.clock = lambda: now() + 9_500
+            assert lost.wait(10)
+            c.put("/behind", b"")
+            assert server.asked(ops.RELEASE) == []
+        c.put("/behind", b"")
+        assert server.asked(ops.RELEASE) == [["/l", 11]]
+
+
+def test_an_interruption_just_when_a_member_has_joined_takes_it_back(server):
+    server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
+    server.answers |= {ops.DELETE: (codes.OK, 1), ops.STAT: (codes.NO_NODE, None)}
+    with sync.connect(server.endpoint) as c:
+        call = c._thread.call
+
+        def interrupted(coroutine):
+            call(coroutine)
+            raise KeyboardInterrupt
+
+        c._thread.call = interrupted
+        with pytest.raises(KeyboardInterrupt), c.join("/g", name="me"):
+            pytest.fail("it was interrupted before")
+        c._thread.call = call
+        assert c.exists("/") is None
+        assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]
