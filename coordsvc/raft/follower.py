@@ -24,6 +24,7 @@ class Follower:
         self._core = core
         self._sign_at: Millis = 0
         """When to give the leader the next sign of life while it is sending something large."""
+        self._has_warned = False
         self.from_leader: Handlers = {
             **handles(AppendRequest, self.receive_append),
             **handles(Heartbeat, self.receive_heartbeat),
@@ -121,11 +122,29 @@ class Follower:
         core = self._core
         if request.term < core.term:
             return False
-        if core.origin.joined and not core.log.last_index:
-            return False  # who counts on it by its name counts on a folder that is lost
+        if not core.log.last_index and not self._may_vote_while_empty(sender, request):
+            return False
         if request.term == core.term and (core.leader or core.vote or sender) != sender:
             return False
         return (request.last_term, request.last_index) >= (core.log.last_term, core.log.last_index)
+
+    def _may_vote_while_empty(self, sender: NodeId, request: VoteRequest) -> bool:
+        """Tell whether a node without any entry may vote: it may be one that has lost its folder.
+
+        The others find that out by its number, unless they have not heard of the old one. So it
+        only helps to begin a cluster. Of an even number of voters two majorities share more than
+        one, and there a half that is still empty could not do without the other.
+        """
+        core = self._core
+        if not core.origin.identity:
+            return True
+        is_odd = len(core.membership.voters) % 2
+        may = not core.origin.joined and not (is_odd and request.last_index)
+        if not may and not self._has_warned:
+            self._has_warned = True
+            text = "this node is empty: it votes once a leader has been elected without it"
+            core.logger.warning(text, candidate=sender)
+        return may
 
     # What a leader says.
 

@@ -77,6 +77,7 @@ class Runner:
             if time.monotonic() >= next_sweep:
                 self.repeat(self._mirror.sweep)
                 next_sweep = time.monotonic() + self._pause_s
+        self._mirror.doubt()
         self.repeat(self._mirror.sweep)
 
     @property

@@ -106,6 +106,13 @@ class Mirror:
         )
         self.report.sweeps += 1
 
+    def doubt(self) -> None:
+        """Have the next sweep read every node on both sides.
+
+        The target may have changed since: by hand, or by a late write of a lost connection.
+        """
+        self._seen = {path: seen._replace(mzxid=-1) for path, seen in self._seen.items()}
+
     def _hidden(self) -> tuple[str, ...]:
         """Return how the paths begin of what nobody tells whether it is at the source."""
         return tuple(f"{path.rstrip('/')}/" for path in self.report.left.get(kinds.UNREADABLE, {}))

@@ -212,7 +212,7 @@ class ZooKeeperConversation(Client, Answering):
         """Do nothing that would need a quorum; False if the line must be empty before."""
         if self._line.waiting:
             return self._put_off()
-        error = readonly.refusal_of(self.session, op)
+        error = readonly.refusal_of(op)
         self._fail(xid, error)
         if error == numbers.OK:
             self._close()

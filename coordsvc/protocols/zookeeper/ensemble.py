@@ -158,8 +158,19 @@ def change_of(membership: Membership, request: Reconfig) -> MembersChange:
         raise BadConfigError("nobody is named")
     if len({line.number for line in lines}) < len(lines):
         raise BadConfigError("a server is named twice")
-    add, promote = _comers(lines, by_number, membership)
+    staying = {number: name for number, name in by_number.items() if name not in leaving}
+    add, promote = _comers(lines, staying, membership)
     return MembersChange(tuple(add), tuple(promote), tuple(leaving), request.from_config)
+
+
+def lacks_quorum(membership: Membership, change: MembersChange) -> bool:
+    """Tell whether voters would go, and those left be no majority of the participants asked for.
+
+    Who is new votes only when it has caught up, if ever: until then the few would decide alone.
+    """
+    left = [name for name in membership.voters if name not in change.remove]
+    coming = sum(info.joins for info in change.add)
+    return len(left) < len(membership.voters) and 0 < coming >= len(left) + len(change.promote)
 
 
 def _comers(

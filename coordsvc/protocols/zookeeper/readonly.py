@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from coordsvc.base.ids import Millis, SessionId
+from coordsvc.base.ids import Millis
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.records import ConnectRequest, ConnectResponse
@@ -30,8 +30,8 @@ def welcome(
 ) -> ConnectResponse | None:
     """Return the reply to a client's first frame; None if it cannot be served here.
 
-    A session that is known here is gone on with, in name only, and so is one that was only ever
-    a name; whether another one is over nobody can tell without a quorum.
+    Only a session that was never more than a name is gone on with, as in ZooKeeper. Whether one
+    of the cluster is over nobody can tell without a quorum: its client would believe in its locks.
     """
     if greeting.last_zxid_seen > hall.replica.applied:
         return None  # it reads at once, and must not travel back in time
@@ -41,13 +41,9 @@ def welcome(
         return ConnectResponse(timeout_ms, session, password, True)
     if greeting.session >= LOCAL:
         return ConnectResponse(timeout_ms, greeting.session, greeting.password or b"", True)
-    known = hall.replica.machine.sessions.by_id.get(greeting.session)
-    if known is None or known.password != greeting.password:
-        return None
-    return ConnectResponse(timeout_ms, known.id, known.password, True)
+    return None
 
 
-def refusal_of(session: SessionId, op: int) -> int:
-    """Return the error of a refused operation; OK for the end of a session known here only."""
-    ends = op == numbers.CLOSE_SESSION and session >= LOCAL
-    return numbers.OK if ends else numbers.NOT_READ_ONLY
+def refusal_of(op: int) -> int:
+    """Return the error of a refused operation; OK for the end of the session."""
+    return numbers.OK if op == numbers.CLOSE_SESSION else numbers.NOT_READ_ONLY

@@ -7,12 +7,12 @@ from typing import Final
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.zookeeper import numbers
-from coordsvc.protocols.zookeeper.ensemble import BadConfigError, Reconfig, change_of
+from coordsvc.protocols.zookeeper.ensemble import BadConfigError, Reconfig, change_of, lacks_quorum
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.reads import data_of
-from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
+from coordsvc.replica.changes import ANY_REVISION, Fault, MembersChange, MembersOutcome
 from coordsvc.state import acl
 from coordsvc.state.acl import Who
 from coordsvc.state.events import Event
@@ -34,9 +34,9 @@ def begin(
     hall: ZooKeeperHall, xid: int, reader: Reader, who: Who, settled: Callable[[Later], None]
 ) -> Later:
     """Take a reconfig; `settled` is called once what is returned is decided, if it is not yet."""
-    later = Later(xid)
+    later, raft = Later(xid), hall.replica.raft
     try:
-        change = change_of(hall.replica.raft.membership, _read(reader))
+        change = change_of(raft.membership, _read(reader))
     except JuteError:
         later.decide(numbers.MARSHALLING_ERROR)
         return later
@@ -46,10 +46,14 @@ def begin(
     node = hall.replica.machine.tree.nodes.get(CONFIG)
     if node is None or (node.acl is not None and not node.acl.allows(who, acl.WRITE)):
         later.decide(numbers.NO_AUTH)
-    elif not (change.add or change.promote or change.remove):
+    elif lacks_quorum(raft.membership, change):
+        later.decide(numbers.NEW_CONFIG_NO_QUORUM)
+    elif change.add or change.promote or change.remove:
+        _change(hall, change, later, settled)
+    elif change.expected in (ANY_REVISION, raft.membership_index):
         later.decide(body=_present(hall))
     else:
-        _change(hall, change, later, settled)
+        later.decide(numbers.BAD_VERSION)
     return later
 
 

@@ -121,3 +121,32 @@ def test_who_waits_to_be_added_does_not_vote_for_a_founder_that_has_never_run():
     cluster.start("c")
     cluster.advance(10_000)
     assert not cluster["c"].leading
+
+
+def test_a_lost_folder_that_one_member_never_heard_of_does_not_make_that_one_leader():
+    cluster = Cluster(known=True, start=False)
+    cluster.stop("c")
+    cluster.elect()
+    leader, unaware = cluster.leader, next(name for name in "ab" if name != cluster.leader)
+    cluster.stop(unaware)
+    cluster.start("c")
+    cluster.advance(300)
+    assert cluster.client(leader).session, "which only the leader and c have"
+    cluster.stop(leader)
+    cluster.wipe("c")
+    cluster.start(unaware)
+    cluster.advance(10_000)
+    assert not any(member.replica.leading for member in cluster.up())
+
+
+def test_two_founders_go_on_if_only_one_of_them_has_the_first_entry():
+    cluster = Cluster("ab", known=True, start=False)
+    send = cluster.send
+    cluster.send = lambda *what: isinstance(what[2], AppendRequest) or send(*what)
+    cluster.advance(5_000)
+    assert {bool(cluster[name].raft.last_index) for name in "ab"} == {False, True}
+    cluster.send = send
+    for name in "ab":
+        cluster.stop(name)
+        cluster.start(name)
+    cluster.elect()

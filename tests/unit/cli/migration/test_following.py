@@ -115,3 +115,8 @@ def test_when_nobody_answers_any_more_it_says_so(pair, monkeypatch):
     pair.servers[1].close()
     with pytest.raises(ZkGone):
         pair.runner.repeat(pair.mirror.sweep)
+
+
+def test_what_has_changed_at_the_target_meanwhile_is_put_right_at_the_end(pair):
+    pair.runner.follow(lambda: pair.target.put("/app/a", b"late") or True)
+    assert pair.equal()

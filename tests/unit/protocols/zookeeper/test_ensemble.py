@@ -10,6 +10,7 @@ from coordsvc.protocols.zookeeper.ensemble import (
     ServerLine,
     change_of,
     config_text,
+    lacks_quorum,
     members_of,
     name_of,
     numbers_of,
@@ -146,3 +147,18 @@ def test_the_two_ports_of_a_server_differ():
         "server.1=h:9:1009:participant;h:9",
         "server.2=h:65000:64000:participant;h:9",
     ]
+
+
+def test_who_leaves_and_joins_in_one_is_taken_in_anew():
+    change = asked("server.1=elsewhere:1:2", "1")
+    assert (change.remove, [info.peer for info in change.add]) == (("n1",), ["elsewhere:1"])
+
+
+@pytest.mark.parametrize(
+    ("joining", "leaving", "lacks"),
+    [("5", "1", False), ("56", "12", True), ("5", "12", True), ("45", "12", False),
+     ("", "12", False), ("5678", "", False)],
+)  # fmt: skip
+def test_those_who_vote_at_once_must_be_a_majority_where_voters_go(joining, leaving, lacks):
+    lines = ",".join(f"server.{number}=h{number}:1:2" for number in joining)
+    assert lacks_quorum(THREE, asked(lines, ",".join(leaving))) == lacks

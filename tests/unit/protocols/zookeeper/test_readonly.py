@@ -51,13 +51,11 @@ def test_who_has_seen_what_is_decided_but_not_applied_reads_nothing_older(cut_of
     assert welcomed(Guest(cut_off), read_only=True, zxid=seen).read_only, "applied meanwhile"
 
 
-def test_a_session_of_before_goes_on_in_name_and_cannot_be_ended(cut_off):
+def test_a_session_of_before_is_not_gone_on_with_for_its_locks_may_be_another_s(cut_off):
     guest = Guest(cut_off)
     old = cut_off.writer
-    response = welcomed(guest, read_only=True, session=old.session, password=old.password)
-    assert (response.session, response.read_only) == (old.session, True)
-    assert guest.ask(numbers.CLOSE_SESSION).error == numbers.NOT_READ_ONLY
-    assert not guest.talk.closed
+    assert welcomed(guest, read_only=True, session=old.session, password=old.password) is None
+    assert guest.talk.closed
 
 
 def test_a_session_known_to_one_server_goes_on_over_another_connection(cut_off):

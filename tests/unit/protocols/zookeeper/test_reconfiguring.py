@@ -149,3 +149,12 @@ def test_a_change_that_was_missed_is_told_to_who_brings_the_watch(house):
     back = come_back(seen)
     assert back.events == [(numbers.NODE_DATA_CHANGED, CONFIG)]
     assert come_back(back.get(CONFIG).zxid).events == []
+
+
+def test_nobody_hands_everything_to_servers_that_are_not_there_yet(root, changes):
+    assert root.ask(numbers.RECONFIG, body(new=NEW)).error == numbers.NEW_CONFIG_NO_QUORUM
+    assert changes == []
+
+
+def test_the_version_counts_also_where_nothing_is_to_change(root):
+    assert root.ask(numbers.RECONFIG, body(leaving="9", version=99)).error == numbers.BAD_VERSION
