@@ -46,9 +46,12 @@ class _Outcome(Generic[T]):
 
     def result(self) -> T:
         """Return or raise what it did."""
-        if self._error is not None:
+        if self._error is None:
+            return self._results[0]
+        try:
             raise self._error
-        return self._results[0]
+        finally:
+            self._error = None  # its traceback holds this, and all that the caller has
 
 
 class LoopThread:

@@ -70,7 +70,7 @@ class GuardedChild:
         self._grace_ms = min(GRACE_MS, connection.conversation.lease.timeout_ms // 3)
         self._kill_at = NEVER
         self._forward: list[int] = []
-        self._is_signalled = False
+        self._sent: set[int] = set()  # signals, to the group of the child
         self._to_heir: int | None = None
         self._groups: set[int] = set()  # of the child and of what it has started
         self._command = command
@@ -145,7 +145,7 @@ class GuardedChild:
         while code is None:
             self._turn(child, woken, NEVER)
             code = child.poll()
-        if self.lost or self._is_signalled or code < 0:
+        if self.lost or self._sent or code < 0 or code - 128 in FORWARDED:  # Ctrl-C passes us by
             self._see_off(child, woken)
         return code
 
@@ -157,9 +157,10 @@ class GuardedChild:
             woken.recv(4096)
         self._groups = set(filter(_lives, self._groups))  # the number may be given to another
         while self._forward:
-            self._is_signalled = True
+            number = self._forward.pop(0)
+            self._sent.add(number)
             self._groups = with_descendants(self._groups)  # while their parents live
-            _signal(child.pid, self._forward.pop(0))
+            _signal(child.pid, number)
             _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it
         _keep_going(child)
         self._end_if_unsafe(child, clock_ms())
@@ -168,15 +169,20 @@ class GuardedChild:
         """Give what the child has left behind its grace, and kill what is left of it then."""
         until = clock_ms() + self._grace_ms
 
-        def outwait(groups: set[int]) -> None:
+        def outwait(groups: set[int], until: int) -> None:
             while groups & self._groups and clock_ms() < until:
                 self._turn(child, woken, min(until, clock_ms() + LOOK_MS))
+                for group in self._groups:  # the first process of a container inherits orphans
+                    with contextlib.suppress(ChildProcessError):
+                        os.waitpid(-group, os.WNOHANG)
 
         self._groups = set(filter(_lives, self._groups))
-        outwait({child.pid})
+        outwait({child.pid}, until - self._grace_ms // 2)
+        self._terminate(child)  # what a shell runs in the background does not hear SIGINT
+        outwait({child.pid}, until)
         for group in self._groups - {child.pid}:  # nobody is left to pass the word on to them
             _signal(group, signal.SIGTERM)
-        outwait(self._groups)
+        outwait(self._groups, until)
         self._kill_all()
 
     def _doubtful_at(self) -> int:
@@ -195,9 +201,15 @@ class GuardedChild:
             self._kill_at = min(now + self._grace_ms, self._connection.conversation.lease.end())
             self._tell_heir(child.pid)
             self._find_groups()  # now, for the child may end before what it has started
-            _signal(child.pid, signal.SIGTERM)  # to pass it on is its business: twice cuts short
+            self._terminate(child)  # to pass it on is its business
             for group in self._groups:
                 _signal(group, signal.SIGCONT)
+
+    def _terminate(self, child: subprocess.Popen[bytes]) -> None:
+        """Send the child's group SIGTERM, unless it has had that: twice cuts short."""
+        if signal.SIGTERM not in self._sent:
+            self._sent.add(signal.SIGTERM)
+            _signal(child.pid, signal.SIGTERM)
 
     def _find_groups(self) -> None:
         """Stop the groups that are known, for it takes time, and add those they have started."""

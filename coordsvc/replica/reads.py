@@ -155,18 +155,21 @@ class ReadQueue:
                 self._in_vain.update(dict.fromkeys(told))
                 del self._asked[token]
 
-    def unheard_ms(self, now: Millis, touched: dict[SessionId, None]) -> Millis:
+    def unheard_ms(
+        self, now: Millis, touched: dict[SessionId, None], least_ms: Millis = 0
+    ) -> Millis:
         """Return for how long the leader may not have heard from here; `touched` are to be told.
 
         Who has just stood still asks first. Silence counts half until that can be answered: it was
         not listened to, but sessions of which the leader heard nothing for so long may be over.
+        `least_ms` is a doubt for another reason, of which the same is true.
         """
         if now > self._looked_at + STOOD_STILL_MS:
             self._trust_until = now + ANSWER_MS
         self._looked_at = now
         if self.doubt_from < 0:
             self.doubt_from = now if touched and self.told_from < 0 else self.told_from
-        unheard_ms = now - self.doubt_from if self.doubt_from >= 0 else 0
+        unheard_ms = max(least_ms, now - self.doubt_from if self.doubt_from >= 0 else 0)
         return unheard_ms if self._trust_until <= now else unheard_ms // 2
 
     def serve(self, applied: Index) -> None:

@@ -77,7 +77,7 @@ class Rounds:
         if applied >= self._owed:
             self._owed = 0
         behind_ms = now - self._owed_from if self._owed else 0
-        return max(behind_ms, self._reads.unheard_ms(now, self._desk.touched))
+        return self._reads.unheard_ms(now, self._desk.touched, behind_ms)
 
     def failed(self, token: int) -> None:
         """No quorum will confirm it; whoever asked asks the next leader."""

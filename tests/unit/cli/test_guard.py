@@ -418,3 +418,37 @@ def test_what_a_command_leaves_running_when_it_ends_by_itself_is_left_alone(held
 def test_a_hang_up_that_is_ignored_stays_so_for_both(server):
     nohup = f"import signal; signal.signal(signal.SIGHUP, signal.SIG_IGN); {COORDCTL}"
     assert coordctl_lock(server, "kill -HUP $PPID $$; exit 4", program=nohup).wait(10) == 4
+
+
+def test_a_job_in_the_background_is_told_too_when_ctrl_c_has_ended_its_shell(server, tmp_path):
+    """The terminal sends it to their group, not to us."""
+    job = f"{sys.executable} -c {quote(JOB)} 0 {tmp_path}/log together"
+    script = f"trap 'exit 130' INT; {job} & wait"
+    ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
+    with ours.stdout:
+        os.killpg(os.getpgid(int(ours.stdout.readline())), signal.SIGINT)
+    assert ours.wait(10) == 130
+    assert (tmp_path / "log").read_text() == "together"
+
+
+def test_orphans_that_we_inherit_are_not_waited_for_when_they_have_ended(server, tmp_path):
+    adopt = "import ctypes; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0); "  # PR_SET_CHILD_SUBREAPER
+    script = f"(sleep 60 &); {sys.executable} -c {quote(JOB)} 0.2 {tmp_path}/log apart; echo done"
+    ours = coordctl_lock(server, script, program=adopt + SOON, stdout=subprocess.PIPE)
+    with ours.stdout:
+        ours.stdout.readline()
+    ours.terminate()
+    ours.wait(10)
+    assert (tmp_path / "log").read_text() == "apart"
+
+
+def test_a_command_that_cleans_up_is_not_told_again_when_the_lock_is_lost(server):
+    script = "trap 'echo term' TERM; echo up; while :; do sleep 0.05; done"
+    ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
+    with ours.stdout:
+        ours.stdout.readline()
+        ours.terminate()
+        assert ours.stdout.readline() == b"term\n"
+        break_lock(server)
+        assert ours.stdout.read() == b""
+    assert ours.wait(10) == 76

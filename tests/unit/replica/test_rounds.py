@@ -88,3 +88,12 @@ def test_without_reads_a_follower_tells_of_sessions_now_and_then():
         follower.desk.touched[session] = None
         follower.rounds.keep_in_touch("n1", now, follower.effects)
     assert [request.touched for _, request in follower.effects.send] == [[0], [1, 2]]
+
+
+def test_to_be_behind_a_read_index_is_a_doubt_of_which_a_pause_counts_half():
+    rounds = Member("n2").rounds
+    rounds.on_reply(ReadIndexReply(1, 9, []), 100)
+    rounds.on_reply(ReadIndexReply(2, 12, []), 200)
+    assert rounds.doubt_ms(8, 500) == 400
+    assert rounds.doubt_ms(8, 4_100) == 2_000
+    assert rounds.doubt_ms(9, 4_150) == 0
