@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import socket
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from coordsvc.cli import localcluster
 from coordsvc.cli.localcluster import DevError, LocalCluster
-from coordsvc_client.blocking import Connection
+from coordsvc_client.blocking import Connection, Unreachable
 from coordsvc_client.clock import clock_ms
 from coordsvc_client.dialing import host_and_port
 
@@ -36,7 +37,20 @@ def wait_until_ready(cluster: LocalCluster) -> str:
             _refuse_the_dead(cluster)
             if time.monotonic() > until:
                 raise DevError(f"no leader was found; see {cluster.nodes[0].plan.log_path}")
+        _wait_until_all_have(endpoints, connection.conversation.revision)
         return connection.conversation.leader_address
+
+
+def _wait_until_all_have(endpoints: list[str], revision: int) -> None:
+    """Give all nodes a moment to catch up: one that is still empty could not replace the leader."""
+    until = time.monotonic() + LEADER_S
+    for endpoint in endpoints:
+        with (
+            suppress(Unreachable),  # the others do without it
+            Connection([endpoint], with_session=False, pause_ms_max=KNOCK_MS) as connection,
+        ):
+            connection.conversation.revision = revision  # a node that is behind lets nobody in
+            connection.open(timeout_s=until - time.monotonic())
 
 
 def wait_until_listens(cluster: LocalCluster, address: str) -> None:

@@ -36,7 +36,7 @@ class ReadQueue:
 
     __slots__ = (
         "_asked", "_gone", "_in_vain", "_is_void", "_looked_at", "_new", "_patient", "_token",
-        "_told", "_trust_until", "behind", "doubt_from", "told_from",
+        "_told", "_trust_until", "behind", "doubt_from", "owed", "owed_from", "told_from",
     )  # fmt: skip
 
     def __init__(self, token: int = 0) -> None:
@@ -59,6 +59,9 @@ class ReadQueue:
         self.told_from: Millis = -1
         """When it was first told of sessions without being asked, since the last round: the answer
         to the next one speaks of that too. -1: it was not."""
+        self.owed: Index = 0
+        """A confirmed read index that the state is not known to have reached; 0: there is none."""
+        self.owed_from: Millis = 0
         self._told: list[SessionId] = []
         """Of whom the leader was told since the last round."""
         self._in_vain: dict[SessionId, None] = {}
@@ -155,21 +158,25 @@ class ReadQueue:
                 self._in_vain.update(dict.fromkeys(told))
                 del self._asked[token]
 
-    def unheard_ms(
-        self, now: Millis, touched: dict[SessionId, None], least_ms: Millis = 0
-    ) -> Millis:
+    def unheard_ms(self, now: Millis, touched: dict[SessionId, None], applied: Index) -> Millis:
         """Return for how long the leader may not have heard from here; `touched` are to be told.
+
+        Or for how long what it has decided has not arrived, if that is longer: a follower whose
+        disk hangs gets heartbeats and answers, and no more entries.
 
         Who has just stood still asks first. Silence counts half until that can be answered: it was
         not listened to, but sessions of which the leader heard nothing for so long may be over.
-        `least_ms` is a doubt for another reason, of which the same is true.
         """
         if now > self._looked_at + STOOD_STILL_MS:
             self._trust_until = now + ANSWER_MS
         self._looked_at = now
         if self.doubt_from < 0:
             self.doubt_from = now if touched and self.told_from < 0 else self.told_from
-        unheard_ms = max(least_ms, now - self.doubt_from if self.doubt_from >= 0 else 0)
+        unheard_ms = now - self.doubt_from if self.doubt_from >= 0 else 0
+        if applied >= self.owed:
+            self.owed = 0
+        else:
+            unheard_ms = max(unheard_ms, now - self.owed_from)
         return unheard_ms if self._trust_until <= now else unheard_ms // 2
 
     def serve(self, applied: Index) -> None:

@@ -470,6 +470,7 @@ class Replica:
         elif now - self._leader_known_at > self.settings.raft.election_ms:
             why = self.members.gate.standing or "no leader is known here"
             self.desk.send_away(codes.NO_QUORUM, why)
-        self.desk.send_away_unheard(self._rounds.doubt_ms(self.applied, now), self.machine)
+        unheard_ms = self.reads.unheard_ms(now, self.desk.touched, self.machine.revision)
+        self.desk.send_away_unheard(unheard_ms, self.machine)
         for client, serial, _read in self.reads.tick(now):
             client.read_refused(serial, codes.BEHIND, "this replica has not caught up so far")

@@ -18,10 +18,7 @@ from coordsvc.replica.reads import READ_PATIENCE_MS, ReadQueue
 class Rounds:
     """One replica's rounds, whether it leads or follows. What is to be sent goes into `effects`."""
 
-    __slots__ = (
-        "_applying", "_confirmations", "_desk", "_node", "_owed", "_owed_from", "_reads",
-        "_touch_at",
-    )  # fmt: skip
+    __slots__ = ("_applying", "_confirmations", "_desk", "_node", "_reads", "_touch_at")
 
     def __init__(
         self,
@@ -37,9 +34,6 @@ class Rounds:
         self._desk = desk
         self._applying = applying
         self._touch_at: Millis = 0
-        self._owed: Index = 0
-        """A read index that the state is not known to have reached; 0: there is none."""
-        self._owed_from: Millis = 0
 
     def begin(self, leader: NodeId, now: Millis, effects: Effects) -> None:
         """Have the reads that wait confirmed: here, or by the leader."""
@@ -68,17 +62,6 @@ class Rounds:
         """A quorum has confirmed the round that Raft knows by `token`, at this read index."""
         self._answer(self._confirmations.confirmed(token, index), now, effects)
 
-    def doubt_ms(self, applied: Index, now: Millis) -> Millis:
-        """Return for how long sessions may have ended without a sign of it here.
-
-        The leader has not heard from here, or it has, and what it has decided does not arrive:
-        a follower whose disk hangs gets heartbeats and answers, and no more entries.
-        """
-        if applied >= self._owed:
-            self._owed = 0
-        behind_ms = now - self._owed_from if self._owed else 0
-        return self._reads.unheard_ms(now, self._desk.touched, behind_ms)
-
     def failed(self, token: int) -> None:
         """No quorum will confirm it; whoever asked asks the next leader."""
         self._confirmations.failed(token)
@@ -93,8 +76,8 @@ class Rounds:
     def on_reply(self, reply: ReadIndexReply, now: Millis) -> None:
         """A round of ours is confirmed; sessions that lapsed must not take it as a lease."""
         self._applying.due = 0
-        if not self._owed:
-            self._owed, self._owed_from = reply.index, now
+        if not self._reads.owed:
+            self._reads.owed, self._reads.owed_from = reply.index, now
         for client, serial, _read in self._reads.confirmed(
             reply.token, reply.index, lapsed=reply.lapsed, give_up=now + READ_PATIENCE_MS
         ):

@@ -191,45 +191,45 @@ def test_patient_reads_get_a_round_of_their_own_with_the_next_tick():
 
 def test_the_leader_is_in_doubt_from_the_first_round_that_no_answer_speaks_of():
     queue = ReadQueue()
-    assert queue.unheard_ms(90, {}) == 0
+    assert queue.unheard_ms(90, {}, 0) == 0
     first, _ = queue.ask(100)
     queue.ask(200)
     third, _ = queue.ask(300)
-    assert queue.unheard_ms(350, {}) == 250
+    assert queue.unheard_ms(350, {}, 0) == 250
     queue.confirmed(first, 1, lapsed=[], give_up=900)
-    assert queue.unheard_ms(350, {}) == 150
+    assert queue.unheard_ms(350, {}, 0) == 150
     queue.ask_again()
     queue.confirmed(third, 1, lapsed=[], give_up=900)
-    assert queue.unheard_ms(360, {}) == 160, "the answer to a round that is void proves nothing"
+    assert queue.unheard_ms(360, {}, 0) == 160, "the answer to a round that is void proves nothing"
     again, _ = queue.ask(400)
     queue.confirmed(again, 1, lapsed=[], give_up=900)
-    assert queue.unheard_ms(500, {}) == 0
-    assert queue.unheard_ms(500, {7: None}) == 0
-    assert queue.unheard_ms(600, {7: None}) == 100, "nobody could be told of it yet"
+    assert queue.unheard_ms(500, {}, 0) == 0
+    assert queue.unheard_ms(500, {7: None}, 0) == 0
+    assert queue.unheard_ms(600, {7: None}, 0) == 100, "nobody could be told of it yet"
 
 
 def test_a_round_speaks_also_of_what_the_leader_was_told_before_it():
     queue = ReadQueue()
     queue.told(100, [])
     queue.told(120, [])
-    assert queue.unheard_ms(150, {7: None}) == 50, "the first may be lost as well"
+    assert queue.unheard_ms(150, {7: None}, 0) == 50, "the first may be lost as well"
     first, _ = queue.ask(200)
     queue.told(210, [])
     second, _ = queue.ask(300)
     queue.told(310, [])
     queue.confirmed(first, 1, lapsed=[], give_up=900)
-    assert queue.unheard_ms(350, {}) == 140
+    assert queue.unheard_ms(350, {}, 0) == 140
     queue.confirmed(second, 1, lapsed=[], give_up=900)
-    assert queue.unheard_ms(350, {}) == 40
+    assert queue.unheard_ms(350, {}, 0) == 40
 
 
 def test_silence_counts_half_before_it_could_be_broken_where_nobody_has_listened():
     queue = ReadQueue()
     queue.ask(900)
-    assert queue.unheard_ms(1_000, {}) == 100
-    assert queue.unheard_ms(2_500, {}) == 800
-    assert queue.unheard_ms(2_650, {}) == 875
-    assert queue.unheard_ms(2_700, {}) == 1_800
+    assert queue.unheard_ms(1_000, {}, 0) == 100
+    assert queue.unheard_ms(2_500, {}, 0) == 800
+    assert queue.unheard_ms(2_650, {}, 0) == 875
+    assert queue.unheard_ms(2_700, {}, 0) == 1_800
 
 
 def test_a_round_is_wanted_where_one_is_void_that_nobody_waits_for():

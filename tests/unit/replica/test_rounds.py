@@ -91,9 +91,9 @@ def test_without_reads_a_follower_tells_of_sessions_now_and_then():
 
 
 def test_to_be_behind_a_read_index_is_a_doubt_of_which_a_pause_counts_half():
-    rounds = Member("n2").rounds
-    rounds.on_reply(ReadIndexReply(1, 9, []), 100)
-    rounds.on_reply(ReadIndexReply(2, 12, []), 200)
-    assert rounds.doubt_ms(8, 500) == 400
-    assert rounds.doubt_ms(8, 4_100) == 2_000
-    assert rounds.doubt_ms(9, 4_150) == 0
+    member = Member("n2")
+    member.rounds.on_reply(ReadIndexReply(1, 9, []), 100)
+    member.rounds.on_reply(ReadIndexReply(2, 12, []), 200)
+    assert member.reads.unheard_ms(500, {}, 8) == 400
+    assert member.reads.unheard_ms(4_100, {}, 8) == 2_000
+    assert member.reads.unheard_ms(4_150, {}, 9) == 0
