@@ -87,7 +87,9 @@ def step_towards(
     known = current.infos if infos is None else infos
     if set(new_voters) == set(current.voters):
         return _with_infos(Membership(current.voters, (), new_learners), known)
-    return _with_infos(Membership(new_voters, current.voters, new_learners), known)
+    # Who goes still votes, so its folder must still be known.
+    joint = Membership(new_voters, current.voters, new_learners)
+    return _with_infos(joint, (*current.infos, *known))
 
 
 def leave(joint: Membership) -> Membership:

@@ -31,6 +31,11 @@ class Greeting:
     sticky_ms: Millis = 0
     """For how long a leader's lease may count on it."""
 
+    @property
+    def waits_to_be_added(self) -> bool:
+        """Whether it knows no members at all: one of the first would name itself as unmet."""
+        return bool(self.info.identity) and not (self.index or self.unmet)
+
 
 class Gate:
     """Decides about links, by the membership in force."""
@@ -67,7 +72,9 @@ class Gate:
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
-        if identity not in (0, info.identity):
+        # Of a voter that was never met here, a later leader may have met another folder.
+        is_later = not identity and info.name in known.voters and greeting.waits_to_be_added
+        if is_later or identity not in (0, info.identity):
             return Dismissal(
                 index,
                 f"{info.name} came with another data folder: what it voted for and acknowledged is"

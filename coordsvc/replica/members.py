@@ -307,6 +307,9 @@ class Members:
             )
         target = target_of(self._up_to_date(), change)
         check_fitness(target, raft, self._node, heard_after=heard_after)
+        for info in target.infos if self._node in self._heard else ():
+            if info.name in change.promote and not info.identity:  # the gate would turn it away
+                raise RefusedChange(Fault.NOT_CAUGHT_UP, f"the folder of {info.name} is not known")
         return target
 
     def _propose(self, target: Target, now: Millis, wall_ms: Millis) -> Index | Refusal:

@@ -139,3 +139,9 @@ def test_a_vote_is_of_the_folder_that_is_noted_or_else_of_one_that_was_there_fir
 ) -> None:
     membership = Membership(tuple(voters), infos=(MemberInfo("a", noted),))
     assert [each for each in (ALONE, AMONG, JOINED) if each.is_meant_by(membership, "a")] == meant
+
+
+def test_what_is_known_of_who_goes_stays_for_as_long_as_it_votes() -> None:
+    a, b = MemberInfo("a", 1), MemberInfo("b", 2)
+    joint = rules.step_towards(Membership(("a", "b"), infos=(a, b)), ["a"], [], [a])
+    assert (joint.infos, rules.leave(joint).infos) == ((a, b), (a,))

@@ -32,7 +32,14 @@ def is_wanted(gate, name, number, index=0):
 def test_a_member_with_its_own_folder_is_let_in():
     gate, _ = gate_of()
     assert is_wanted(gate, "b", 2)
-    assert is_wanted(gate, "c", 99)  # its folder was never heard of
+    first = Greeting(MemberInfo("c", 99), 0, ("a", "b", "c"))
+    assert gate.refusal_of(first) is None  # its folder was never heard of
+
+
+def test_who_waits_to_be_added_is_not_taken_for_a_voter_that_was_never_met():
+    assert not is_wanted(gate_of()[0], "c", 99)
+    afresh = Membership(("a", "b"), THREE.voters, ("c",), infos=(A, B))
+    assert is_wanted(gate_of(afresh)[0], "c", 99)
 
 
 def test_a_member_with_another_folder_is_not():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coordsvc.raft.messages import AppendRequest, MemberInfo
+from coordsvc.raft.messages import AppendRequest, MemberInfo, VoteRequest
 from coordsvc.replica.changes import MembersChange, replacement_of
 from tests.unit.replica.conftest import Cluster
 
@@ -123,6 +123,14 @@ def test_who_waits_to_be_added_does_not_vote_for_a_founder_that_has_never_run():
     assert not cluster["c"].leading
 
 
+def test_nor_for_one_that_has_let_it_in():
+    cluster = Cluster(known=True, start=False)
+    cluster.join("a")
+    cluster["a"].raft.passive = False
+    cluster["a"].receive("c", VoteRequest(1, False, 0, 0), cluster.now)
+    assert (cluster["a"].raft.term, cluster["a"].raft.vote) == (1, None)
+
+
 def test_a_lost_folder_that_one_member_never_heard_of_does_not_make_that_one_leader():
     cluster = Cluster(known=True, start=False)
     cluster.stop("c")
@@ -150,3 +158,27 @@ def test_two_founders_go_on_if_only_one_of_them_has_the_first_entry():
         cluster.stop(name)
         cluster.start(name)
     cluster.elect()
+
+
+def test_a_leader_that_stood_still_from_the_start_finds_no_majority_in_who_waits_to_be_added():
+    cluster = Cluster(known=True, start=False)
+    while not any(member.replica.leading for member in cluster.up()):
+        cluster.advance(1)
+    old, (_, lost) = cluster.leader, cluster.followers
+    assert not cluster[old].raft.membership.info_of(lost).identity
+    cluster.join(lost)
+    assert cluster[old].members.gate.refusal_of(cluster[lost].members.gate.greeting())
+
+
+def test_nobody_is_promoted_whose_folder_is_not_noted():
+    cluster = Cluster(known=True)
+    leader, outcomes = cluster[cluster.leader], []
+    for change in (MembersChange(add=(MemberInfo("d"),)), MembersChange(promote=("d",))):
+        leader.change_members(change, outcomes.append)
+    while not leader.raft.membership.learners:
+        cluster.advance(1)
+    cluster.join("d")
+    while len(outcomes) < 2:
+        cluster.advance(1)
+    assert [outcome.fault for outcome in outcomes] == [None, None]
+    assert leader.raft.membership.info_of("d").identity

@@ -10,6 +10,7 @@ from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.membership import entry_of
 from coordsvc.raft.messages import AppendRequest, Membership
 from coordsvc.raft.node import Role
+from coordsvc.replica.changes import replacement_of
 from coordsvc.server.addresses import Address
 from coordsvc.server.config import resolve
 from coordsvc.server.driver import monotonic_ms
@@ -208,10 +209,11 @@ async def test_who_has_waited_in_vain_to_be_added_can_begin_a_cluster(three):
 
 async def test_who_was_added_has_come_later_also_without_the_option(three):
     three.flags["n3"]["join"] = "true"
-    await three.start_all()
-    caller = await Caller.dial(three.servers["n3"])
-    await caller.next(ops.WELCOME)
-    caller.close()
+    leader = (await three.start_all()).replica
+    leader.change_members(replacement_of(leader.raft.membership, "n3", None), lambda _: None)
+    async with asyncio.timeout(10):
+        while not three.servers["n3"].replica.applied:
+            await asyncio.sleep(0.01)
     await three.stop("n3")
     three.flags["n3"]["join"] = "false"
     assert (await three.start("n3")).folder.identity.joined
