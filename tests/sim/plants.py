@@ -11,6 +11,7 @@ from coordsvc.base import paths
 from coordsvc.base.errors import DiskFailed
 from coordsvc.base.ids import Index
 from coordsvc.raft.core import Core
+from coordsvc.raft.follower import Follower
 from coordsvc.raft.leader import Leader
 from coordsvc.raft.messages import Entry, HardState
 from coordsvc.raft.quorum import Majority
@@ -249,6 +250,7 @@ def learner_counted(patch: pytest.MonkeyPatch) -> None:
 
 def member_with_an_empty_folder_votes(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Gate, "refusal_of", lambda self, greeting: None)
+    patch.setattr(Follower, "_may_vote_while_empty", lambda self, sender, request: True)
 
 
 def retry_applied_twice(patch: pytest.MonkeyPatch) -> None:
