@@ -5,21 +5,23 @@ from __future__ import annotations
 import re
 from typing import Final
 
-_JAAS_SERVER: Final = re.compile(r"\bServer\s*\{(.*?)\}\s*;", re.DOTALL)
-_JAAS_USER: Final = re.compile(r'\buser_(\S+?)\s*=\s*"((?:\\.|[^"\\])*)"')
+_QUOTED: Final = r'"((?:\\.|[^"\\])*)"'
+_JAAS_COMMENT: Final = re.compile(rf"({_QUOTED})|//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
+_JAAS_SERVER: Final = re.compile(rf'\bServer\s*\{{((?:{_QUOTED}|[^"}}])*)\}}\s*;')
+_JAAS_USER: Final = re.compile(rf"\buser_(\S+?)\s*=\s*{_QUOTED}")
 
 
 def users_of(text: str) -> dict[str, str]:
     """Return the passwords by user.
 
-    Of a JAAS file the section `Server` counts, with its `user_NAME="PASSWORD"`. Otherwise each
-    line is `user:password`; empty ones and those that begin with # are passed over.
+    Of a JAAS file the section `Server` counts, with its `user_NAME="PASSWORD"` outside of comments.
+    Otherwise each line is `user:password`; empty ones and those that begin with # are passed over.
 
     Raises:
         ValueError: with the line that is wrong.
 
     """
-    section = _JAAS_SERVER.search(text)
+    section = _JAAS_SERVER.search(_JAAS_COMMENT.sub(lambda found: found[1] or " ", text))
     if section is not None:
         return {
             name: re.sub(r"\\(.)", r"\1", password)

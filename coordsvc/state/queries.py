@@ -15,7 +15,7 @@ from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state.acl import ADMIN, OPERATOR, READ, Who, entries_of, shown
+from coordsvc.state.acl import ADMIN, OPERATOR, READ, Acl, Who, entries_of, shown
 from coordsvc.state.locks import Claim, Lock
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.sessions import Session
@@ -41,25 +41,26 @@ class Pages:
     """
 
     def __init__(self) -> None:
-        self._lists: OrderedDict[tuple[str, Index], list[str]] = OrderedDict()
+        self._lists: OrderedDict[tuple[str, Index], tuple[list[str], Acl | None]] = OrderedDict()
         self._names = 0
 
-    def find(self, path: str, cursor: Index) -> list[str] | None:
-        """Return the sorted paths of the children that `path` had at `cursor`, if kept."""
-        listed = self._lists.get((path, cursor))
-        if listed is not None:
-            self._lists.move_to_end((path, cursor))
+    def find(self, path: str, cursor: Index, who: Who = OPERATOR) -> list[str] | None:
+        """Return the sorted paths of the children of `path` at `cursor`, if kept for `who`."""
+        listed, rules = self._lists.get((path, cursor), (None, None))
+        if listed is None or (rules is not None and not rules.allows(who, READ)):
+            return None
+        self._lists.move_to_end((path, cursor))
         return listed
 
-    def keep(self, path: str, cursor: Index, listed: list[str]) -> None:
-        """Keep a list for the next page."""
+    def keep(self, path: str, cursor: Index, listed: list[str], rules: Acl | None = None) -> None:
+        """Keep a list for the next page, with the `rules` of its node, which it may outlive."""
         if (path, cursor) in self._lists:
             return
-        self._lists[path, cursor] = listed
+        self._lists[path, cursor] = listed, rules
         self._names += len(listed)
-        names_max = limits.CURSOR_NAMES_MAX + max(map(len, self._lists.values()))
+        names_max = limits.CURSOR_NAMES_MAX + max(len(each) for each, _ in self._lists.values())
         while len(self._lists) > limits.CURSORS_MAX or self._names > names_max:
-            _, dropped = self._lists.popitem(last=False)
+            _, (dropped, _) = self._lists.popitem(last=False)
             self._names -= len(dropped)
 
 
@@ -121,7 +122,7 @@ def children(
         return codes.DENIED, None
     node = machine.tree.nodes.get(path)
     if cursor and (node is None or node.pzxid != cursor):
-        listed = pages.find(path, cursor)
+        listed = pages.find(path, cursor, who)
         if listed is None:
             return codes.CURSOR_LOST, None
     elif node is None:
@@ -140,7 +141,7 @@ def children(
         items = [paths.name_of(child) for child in listed[start:stop]]
     is_last = stop == len(listed)
     if not is_last or len(listed) - len(items) > _FEW:
-        pages.keep(path, cursor, listed)
+        pages.keep(path, cursor, listed, node.acl if node is not None else None)
     return codes.OK, (items, 0 if is_last else cursor)
 
 

@@ -29,7 +29,7 @@ from coordsvc.protocols.native.reads import (
     read_request,
     weight_of,
 )
-from coordsvc.protocols.native.sender import authenticated, signed
+from coordsvc.protocols.native.sender import authenticated, has_moved, signed
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.disk_room import grows
@@ -69,7 +69,7 @@ class NativeConversation(Client, Talk):
         self._replica = hall.replica
         self._address = address
         self._who = with_super((*who_at(address), *known_as), hall.super_users)
-        self._named = bool(known_as)  # it is more than an address
+        self._named = bool(known_as)  # it is more than the address of its session
         self._stage = _GREETING
         self.closed = False
         """Whether the connection is to be closed once everything is sent."""
@@ -292,6 +292,7 @@ class NativeConversation(Client, Talk):
         self._stage = _OPEN
         self.session = session
         self._prefix = command_prefix(session)
+        self._named |= has_moved(self._replica.machine.sessions.by_id.get(session), self._address)
         self._send(self._hall.welcome(session, password, timeout_ms))
         waiting, self._waiting, self._waiting_bytes = self._waiting, [], 0
         self.clogged = False

@@ -8,7 +8,8 @@ from coordsvc.base.packing import pack
 from coordsvc.protocols.identity import authenticate
 from coordsvc.protocols.native.greeting import HelloError
 from coordsvc.state import versions
-from coordsvc.state.acl import Who
+from coordsvc.state.acl import Who, who_at
+from coordsvc.state.sessions import Session
 from coordsvc_client.wire import codes, ops
 
 _FREE: Final = frozenset({ops.RELEASE, ops.CLOSE})
@@ -28,6 +29,11 @@ def authenticated(who: Who, credentials: bytes, super_digest: str) -> Who:
     if found is None:
         raise HelloError(codes.BAD_ARGUMENTS, "the name of a user is too long")
     return found
+
+
+def has_moved(session: Session | None, address: str) -> bool:
+    """Tell whether a session was opened from another host: the state knows only that one."""
+    return session is not None and who_at(session.address) != who_at(address)
 
 
 def signed(who: Who, request: list[object], version: int) -> bytes:

@@ -43,8 +43,7 @@ def begin(
     except BadConfigError:
         later.decide(numbers.BAD_ARGUMENTS)
         return later
-    node = hall.replica.machine.tree.nodes.get(CONFIG)
-    if node is None or (node.acl is not None and not node.acl.allows(who, acl.WRITE)):
+    if not _may_change(hall.replica.machine.tree.nodes.get(CONFIG), who):
         later.decide(numbers.NO_AUTH)
     elif lacks_quorum(raft.membership, change):
         later.decide(numbers.NEW_CONFIG_NO_QUORUM)
@@ -55,6 +54,16 @@ def begin(
     else:
         later.decide(numbers.BAD_VERSION)
     return later
+
+
+def _may_change(config: Znode | None, who: Who) -> bool:
+    """Tell whether `who` is a super user, or was given the right by one.
+
+    Before the node is planted any native client can make one there: its rules count for nothing.
+    """
+    if config is None or config.czxid:
+        return acl.SUPER in who
+    return config.acl is None or config.acl.allows(who, acl.WRITE)
 
 
 def _read(reader: Reader) -> Reconfig:

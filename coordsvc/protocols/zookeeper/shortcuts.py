@@ -23,6 +23,7 @@ from coordsvc.protocols.zookeeper.jute import (
     count_of,
     pack_string,
 )
+from coordsvc.state.special import CONFIG
 from coordsvc.state.znode import Znode
 
 OPEN_ACL: Final = b"\0\0\0\x01\0\0\0\x1f\0\0\0\x05world\0\0\0\x06anyone"
@@ -71,10 +72,11 @@ def data_reply(xid: int, zxid: Index, frame: bytes, nodes: Mapping[str, Znode]) 
     if path_end >= len(frame) or frame[path_end]:
         return None  # cut short, or with a watch
     try:
-        node = nodes.get(frame[12:path_end].decode())
+        path = frame[12:path_end].decode()
     except UnicodeDecodeError:
         return None
-    if node is None or node.acl is not None or node.data is None:
+    node = nodes.get(path)
+    if node is None or node.acl is not None or node.data is None or path == CONFIG:
         return None
     data, children = node.data, node.children
     size, count = len(data), len(children) if children else 0

@@ -140,9 +140,13 @@ def path_told(what: int, event: Event) -> str:
 
 
 def may_hear(machine: StateMachine, what: int, event: Event, who: Who) -> bool:
-    """Tell whether `who` may read the node that an event is about."""
+    """Tell whether `who` may read the node that an event is about.
+
+    Of a parent that the same entry has deleted, and perhaps made anew, the rules are not known any
+    more. Then everybody hears: a watch that fires once would else be gone without a word.
+    """
     guard = event.acl
     if what == CHILDREN_CHANGED:
         parent = machine.tree.nodes.get(parent_of(event.path))
-        guard = parent.acl if parent is not None else None
+        guard = None if parent is None or parent.czxid == event.revision else parent.acl
     return guard is None or guard.allows(who, acl.READ)

@@ -28,6 +28,19 @@ def test_a_file_of_java_is_read_as_it_is():
     assert users_of(JAAS) == {"super": 'admin"secret', "bob": "bob secret"}
 
 
+def test_who_is_commented_out_is_no_user():
+    text = """
+    // Server { user_early="pw"; };
+    Server {
+        DigestLoginModule required  // that isn't "closed
+        user_bob="new"  // user_bob="leaked"
+        /* user_fired="pw"
+        }; */ user_ann="http://a/*b*/};";
+    };
+    """
+    assert users_of(text) == {"bob": "new", "ann": "http://a/*b*/};"}
+
+
 @pytest.mark.parametrize(
     ("text", "fault"),
     [

@@ -94,3 +94,23 @@ def test_a_rule_also_holds_for_what_a_node_held_before(house, bob, guest):
     after = [("/open", b"1"), ("/gone", b"2")]
     assert told(guest) == [("/bobs", None), ("/gone", None), *after]
     assert told(bob) == [("/bobs", b"1"), ("/gone", b"1"), after[0], ("/gone", b"1"), after[1]]
+
+
+def test_a_session_that_has_moved_writes_as_where_it_is(house):
+    first, moved = house.guest(), house.guest()
+    first.hello()
+    for path, host in (("/old", "10.0.0.1"), ("/new", "10.0.0.2")):
+        ask(first, ops.CREATE_ACL, path, b"", 0, False, 0, [[31, "ip", host]])
+    moved.talk, moved.serial = NativeConversation(house.hall, "10.0.0.2:9"), first.serial
+    moved.hello(first.talk.session)
+    assert ask(moved, ops.SET, "/old", b"", -1, [])[0] == codes.DENIED
+    assert ask(moved, ops.SET, "/new", b"", -1, [])[0] == codes.OK
+
+
+def test_a_listing_that_outlives_its_node_keeps_its_rules(bob, guest):
+    for path in ("/bobs", "/bobs/x", "/bobs/y"):
+        ask(bob, ops.CREATE_ACL, path, b"", 0, False, 0, BOBS)
+    _, (_, cursor) = ask(bob, ops.CHILDREN, "/bobs", 1, None, 0, False)
+    ask(bob, ops.DELETE, "/bobs", -1, True, [])
+    assert ask(guest, ops.CHILDREN, "/bobs", 0, None, cursor, False)[0] == codes.CURSOR_LOST
+    assert ask(bob, ops.CHILDREN, "/bobs", 0, "x", cursor, False) == (codes.OK, [["y"], 0])

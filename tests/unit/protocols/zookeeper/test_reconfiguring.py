@@ -5,6 +5,7 @@ from coordsvc.protocols.zookeeper.jute import LONG, pack_string
 from coordsvc.protocols.zookeeper.reconfiguring import ConfigWatch
 from coordsvc.replica.changes import Fault, MembersOutcome
 from coordsvc.state.special import CONFIG
+from coordsvc.state.znode import Znode
 from coordsvc_client.wire.identity import digest_of
 
 NEW = "server.4=h:1:2:participant;9"
@@ -35,6 +36,25 @@ def body(joining=None, leaving=None, new=None, version=-1):
 def test_only_a_super_user_changes_the_ensemble(house, changes):
     assert house.guest().ask(numbers.RECONFIG, body(NEW)).error == numbers.NO_AUTH
     assert changes == []
+
+
+def test_a_super_user_can_give_that_right_to_others(house, root, changes):
+    rules = [records.AclEntry(3, "ip", "10.0.0.7")]
+    assert root.ask(numbers.SET_ACL, records.pack_set_acl(CONFIG, rules, -1)).error == 0
+    assert house.guest().ask(numbers.RECONFIG, body(NEW)).error == numbers.NO_AUTH
+    house.guest("10.0.0.7:9").send(numbers.RECONFIG, body(NEW))
+    assert len(changes) == 1
+
+
+def test_to_have_made_the_node_before_it_was_planted_gives_no_right(house, root, changes):
+    house.replica.machine.tree.nodes[CONFIG] = Znode(b"server.9=elsewhere:1:1", 2, 0)
+    house.hall.config = lambda: b"server.1=..."
+    guest = house.guest()
+    assert guest.get(CONFIG).reader.read_buffer() == b"server.1=..."
+    guest.send(numbers.RECONFIG, body(NEW))
+    assert [answer.error for answer in guest.hear()] == [numbers.NO_AUTH]
+    root.send(numbers.RECONFIG, body(NEW))
+    assert len(changes) == 1
 
 
 def test_what_makes_no_sense_is_a_bad_argument_and_bad_bytes_are_told(root, changes):

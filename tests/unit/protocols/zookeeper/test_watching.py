@@ -136,6 +136,20 @@ def test_an_event_is_only_for_who_may_read_the_node(house, guest):
     assert [each.event for each in other.hear()] == [(CREATED, "/mine/c"), (DELETED, "/mine/c")]
 
 
+def test_a_watch_hears_of_a_node_that_one_multi_replaces_by_a_closed_one(house, guest):
+    guest.create("/p")
+    guest.create("/p/c")
+    other = house.guest()
+    other.children("/p", watch=True)
+    guest.auth(b"u:p")
+    closed = records.Create("/p", b"", [records.AclEntry(31, "auth", "")], 0, 0)
+    guest.multi(
+        *((numbers.DELETE, records.pack_path_version(path, -1)) for path in ("/p/c", "/p")),
+        (numbers.CREATE, records.pack_create(closed, numbers.CREATE)),
+    )
+    assert [each.event for each in other.hear()] == [(CHILDREN, "/p")]
+
+
 def test_there_is_a_bound(guest, monkeypatch):
     monkeypatch.setattr(limits, "PATH_WATCHES_PER_CONNECTION_MAX", 2)
     assert [add(guest, path, 0).error for path in ("/a", "/b", "/b", "/c")] == [0, 0, 0, -1]
