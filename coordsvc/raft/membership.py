@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TypeAlias
 
@@ -87,15 +87,30 @@ def step_towards(
     known = current.infos if infos is None else infos
     if set(new_voters) == set(current.voters):
         return _with_infos(Membership(current.voters, (), new_learners), known)
-    # Who goes still votes, so its folder must still be known.
+    # Who goes still votes, so its folder must still be known: also if it is to begin afresh.
     joint = Membership(new_voters, current.voters, new_learners)
+    known = (
+        replace(info, identity=current.info_of(info.name).identity)
+        if _begins_afresh(joint, info.name)
+        else info
+        for info in known
+    )
     return _with_infos(joint, (*current.infos, *known))
 
 
 def leave(joint: Membership) -> Membership:
     """Return the membership that a joint one leads to."""
     assert joint.voters_old, joint
-    return _with_infos(Membership(joint.voters, (), joint.learners), joint.infos)
+    infos = (
+        replace(info, identity=0) if _begins_afresh(joint, info.name) else info
+        for info in joint.infos
+    )
+    return _with_infos(Membership(joint.voters, (), joint.learners), infos)
+
+
+def _begins_afresh(joint: Membership, node: NodeId) -> bool:
+    """Tell whether a voter becomes a learner, which may come with any folder."""
+    return node in joint.voters_old and node in joint.learners
 
 
 def _with_infos(membership: Membership, infos: Iterable[MemberInfo]) -> Membership:

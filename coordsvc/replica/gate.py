@@ -73,7 +73,8 @@ class Gate:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
         # Of a voter that was never met here, a later leader may have met another folder.
-        is_later = not identity and info.name in known.voters and greeting.waits_to_be_added
+        votes = info.name in known.voters or info.name in known.voters_old
+        is_later = not identity and votes and greeting.waits_to_be_added
         if is_later or identity not in (0, info.identity):
             return Dismissal(
                 index,

@@ -77,11 +77,13 @@ class Cluster:
         return "coord://" + ",".join(plan.client_address for plan in self.plans)
 
     def start(self) -> None:
-        """Start every node and wait until one leads."""
+        """Start every node; wait until one leads and all have an entry: the empty elect nobody."""
         self.folder.mkdir(parents=True, exist_ok=True)
         for node in self.nodes.values():
             node.start()
         self.leader()
+        for name in self.nodes:
+            self.http(name, "/v1/sessions?limit=1&consistency=sequential&min_revision=1")
 
     def stop(self) -> None:
         """End every node."""

@@ -39,7 +39,8 @@ def test_a_member_with_its_own_folder_is_let_in():
 def test_who_waits_to_be_added_is_not_taken_for_a_voter_that_was_never_met():
     assert not is_wanted(gate_of()[0], "c", 99)
     afresh = Membership(("a", "b"), THREE.voters, ("c",), infos=(A, B))
-    assert is_wanted(gate_of(afresh)[0], "c", 99)
+    assert not is_wanted(gate_of(afresh)[0], "c", 99), "it counts among the old voters"
+    assert is_wanted(gate_of(Membership(("a", "b"), (), ("c",), infos=(A, B)))[0], "c", 99)
 
 
 def test_a_member_with_another_folder_is_not():

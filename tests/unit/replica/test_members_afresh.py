@@ -170,6 +170,27 @@ def test_a_leader_that_stood_still_from_the_start_finds_no_majority_in_who_waits
     assert cluster[old].members.gate.refusal_of(cluster[lost].members.gate.greeting())
 
 
+@pytest.mark.parametrize("members", ["", "abc"], ids=["joins", "names the others"])
+def test_who_is_taken_in_afresh_is_let_in_only_when_its_old_vote_counts_no_longer(members):
+    cluster = Cluster(known=True)
+    cluster.advance(500)
+    leader, lost = cluster[cluster.leader], cluster.followers[0]
+    cluster.stop(lost)
+    send = cluster.send
+    cluster.send = lambda *what: leader.raft.membership.voters_old or send(*what)
+    leader.change_members(replacement_of(leader.raft.membership, lost, None), lambda _: None)
+    cluster.advance(200)
+    assert lost in leader.raft.membership.voters_old
+    cluster.wipe(lost, members)
+    assert leader.members.gate.refusal_of(cluster[lost].members.gate.greeting())
+    cluster.send = send
+    cluster.advance(1_000)
+    cluster.rejoin(lost)
+    cluster.advance(3_000)
+    assert cluster[lost].raft.membership.voters == ("a", "b", "c")
+    assert not cluster[lost].members.gate.standing
+
+
 def test_nobody_is_promoted_whose_folder_is_not_noted():
     cluster = Cluster(known=True)
     leader, outcomes = cluster[cluster.leader], []
