@@ -29,6 +29,7 @@ GRACE_MS: Final = 5_000
 LOOK_MS: Final = 20
 """Between looks at processes that are no children of ours: no signal tells of their end."""
 FORWARDED: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
+OF_KEYS: Final = (signal.SIGINT, signal.SIGQUIT)
 STOPS_OF_TERMINAL: Final = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 """Ctrl-Z, and what we get when a pager behind us in a pipeline wants the terminal."""
 CAUGHT: Final = (*FORWARDED, *STOPS_OF_TERMINAL, signal.SIGCHLD)
@@ -145,7 +146,8 @@ class GuardedChild:
         while code is None:
             self._turn(child, woken, NEVER)
             code = child.poll()
-        if self.lost or self._sent or code < 0 or code - 128 in FORWARDED:  # Ctrl-C passes us by
+        is_by_key = code - 128 in OF_KEYS and _is_lent(child.pid)  # such a signal passes us by
+        if self.lost or self._sent or code < 0 or is_by_key:
             self._see_off(child, woken)
         return code
 

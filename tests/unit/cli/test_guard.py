@@ -18,6 +18,7 @@ from coordsvc_client.blocking import Connection
 
 LOYAL = "import sys, time; sys.stdout.write('up'); sys.stdout.flush(); time.sleep(60)"
 COORDCTL = "from coordsvc.cli.ctl import main; main()"
+TAKE_TERMINAL = "import fcntl, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
 SLOWLY = """
 import subprocess, time
 start = subprocess.Popen.__init__
@@ -261,11 +262,10 @@ def test_ctrl_z_does_not_leave_a_command_without_who_guards_it(server, stop):
 
 def test_ctrl_z_in_the_terminal_of_a_command_does_not_lock_it_up(server):
     terminal, its_end = pty.openpty()
-    take = "import fcntl, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
     ours = coordctl_lock(
         server,
         "read line; echo got $line; read line",
-        program=take + COORDCTL,
+        program=TAKE_TERMINAL + COORDCTL,
         start_new_session=True,
         stdin=its_end,
         stdout=its_end,
@@ -407,8 +407,10 @@ def test_one_that_takes_too_long_is_killed_also_if_its_shell_was_ended_by_anothe
     assert not is_alive(job)
 
 
-def test_what_a_command_leaves_running_when_it_ends_by_itself_is_left_alone(held, tmp_path):
-    assert child_of(held, "sh", "-c", f"sleep 60 & echo $! > {tmp_path}/pid").run() == 0
+@pytest.mark.parametrize("code", [0, 129, 130, 143])
+def test_what_a_command_leaves_running_when_it_ends_by_itself_is_left_alone(held, tmp_path, code):
+    script = f"sleep 60 & echo $! > {tmp_path}/pid; exit {code}"
+    assert child_of(held, "sh", "-c", script).run() == code
     left = int((tmp_path / "pid").read_text())
     time.sleep(0.05)
     assert is_alive(left)
@@ -424,10 +426,14 @@ def test_a_job_in_the_background_is_told_too_when_ctrl_c_has_ended_its_shell(ser
     """The terminal sends it to their group, not to us."""
     job = f"{sys.executable} -c {quote(JOB)} 0 {tmp_path}/log together"
     script = f"trap 'exit 130' INT; {job} & wait"
-    ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
-    with ours.stdout:
-        os.killpg(os.getpgid(int(ours.stdout.readline())), signal.SIGINT)
-    assert ours.wait(10) == 130
+    terminal, its_end = pty.openpty()
+    options = {"start_new_session": True, "stdin": its_end, "stdout": subprocess.PIPE}
+    ours = coordctl_lock(server, script, program=TAKE_TERMINAL + SOON, **options)
+    os.close(its_end)
+    with ours.stdout, os.fdopen(terminal, "wb", buffering=0) as keys:
+        ours.stdout.readline()
+        keys.write(b"\x03")
+        assert ours.wait(10) == 130
     assert (tmp_path / "log").read_text() == "together"
 
 
