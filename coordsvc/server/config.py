@@ -364,20 +364,27 @@ def _doubts(settings: Settings) -> Iterator[str]:
 
 def _unused_files(settings: Settings) -> Iterator[str]:
     """Name files for TLS that nobody speaks."""
-    if settings.http_tls:
-        return  # what is there for clients and members may serve HTTP
-    if settings.http_tls_certificate is not None:
+    used = (None, _certificate_for_http(settings))
+    if settings.http_tls_certificate not in used:
         yield "http-tls-certificate-file is not used: without http-tls HTTP is spoken in the clear"
-    if settings.peer_tls == NONE and settings.peer_tls_certificate is not None:
+    if settings.peer_tls == NONE and settings.peer_tls_certificate not in used:
         yield "peer-tls-certificate-file is not used: peer-tls is none, and members speak no TLS"
     if settings.tls_client_address is None:
-        if settings.tls_certificate is not None:
+        if settings.tls_certificate not in used:
             yield "tls-certificate-file is not used: nobody speaks TLS without tls-client-address"
+        elif settings.tls_client_certificates != NONE:
+            yield "tls-client-certificates is not used: there is no tls-client-address to ask at"
     elif settings.tls_client_ca is not None and settings.tls_client_certificates == NONE:
         yield (
-            "tls-client-ca-file is not used: clients are let in without a certificate, unless "
+            "tls-client-ca-file is not used for clients: they need no certificate, unless "
             f"tls-client-certificates is {REQUIRED}"
         )
+
+
+def _certificate_for_http(settings: Settings) -> Path | None:
+    """Return the one that serves HTTP over TLS: its own, else that for clients or for members."""
+    found = settings.http_tls_certificate or settings.tls_certificate
+    return (found or settings.peer_tls_certificate) if settings.http_tls else None
 
 
 def _unreachable_doors(settings: Settings) -> Iterator[str]:
@@ -406,9 +413,7 @@ def _tls_faults(settings: Settings) -> Iterator[str]:
             yield f"peer-tls {settings.peer_tls} needs peer-tls-certificate-file"
         if settings.peer_tls_ca is None:
             yield f"peer-tls {settings.peer_tls} needs peer-tls-ca-file: who signs for members"
-    if settings.http_tls and not (
-        settings.http_tls_certificate or settings.tls_certificate or settings.peer_tls_certificate
-    ):
+    if settings.http_tls and _certificate_for_http(settings) is None:
         yield "http-tls needs tls-certificate-file, or http-tls-certificate-file for HTTP alone"
     if settings.tls_client_address is None:
         return

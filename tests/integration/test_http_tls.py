@@ -90,6 +90,16 @@ def test_a_follower_passes_an_order_and_its_token_on_to_the_leader(cluster, ca):
         done = ctl(cluster, ca, "leader", "transfer", heir)
         assert (done.returncode, cluster.leader()) == (0, heir), done.stderr
     assert cluster.http("n2", "/v1/cluster")["http_tls"] is True
+    logs = "".join(plan.log_path.read_text() for plan in cluster.plans)
+    lines = [line for line in logs.splitlines() if "an operator" in line]
+    assert all('"by"' in line for line in lines)
+    assert any("asks for a hand-over" in line for line in lines)
+
+
+def test_a_backup_needs_the_token(cluster, ca, tmp_path):
+    assert cluster.http("n1", "/v1/snapshot")["status"] == 401
+    done = ctl(cluster, ca, "snapshot", "save", str(tmp_path / "backup"))
+    assert done.returncode == 0, done.stderr
 
 
 def test_the_doctor_reaches_all_and_sees_that_a_certificate_expires(cluster, ca):

@@ -53,11 +53,7 @@ class Access:
         """
         self._refuse_foreign_pages(request)
         if self._token:
-            given = request.headers.get("Authorization", "")
-            sent = given.encode(errors="surrogateescape")
-            if not hmac.compare_digest(sent, f"Bearer {self._token}".encode()):
-                text = "send the admin token: Authorization: Bearer ..."
-                raise Problem(HTTPStatus.UNAUTHORIZED, "denied", text)
+            self.check_token(request)
         elif any(name in request.headers for name in _PASSED_ON) or not await self._is_near(
             request.remote or ""
         ):
@@ -67,6 +63,18 @@ class Access:
                 "without an admin token changes are taken from the members' machines only: "
                 "ask from there, or start the nodes with --admin-token-file",
             )
+
+    def check_token(self, request: web.Request) -> None:
+        """Return if this request has the admin token, or there is none.
+
+        Raises:
+            Problem: 401.
+
+        """
+        sent = request.headers.get("Authorization", "").encode(errors="surrogateescape")
+        if self._token and not hmac.compare_digest(sent, f"Bearer {self._token}".encode()):
+            text = "send the admin token: Authorization: Bearer ..."
+            raise Problem(HTTPStatus.UNAUTHORIZED, "denied", text)
 
     @property
     def forwarding_headers(self) -> dict[str, str]:

@@ -16,6 +16,7 @@ from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData
 from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import codes
+from coordsvc.server.admin.access import Access
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.driver import Driver
 from coordsvc.server.local import Local
@@ -30,8 +31,9 @@ STALL_S: Final = 60.0  # a client that takes nothing for so long is given up
 class Backup:
     """The way to a backup."""
 
-    def __init__(self, local: Local, driver: Driver) -> None:
+    def __init__(self, local: Local, driver: Driver, access: Access) -> None:
         self._local = local
+        self._access = access
         self._driver = driver
         self._running = 0
 
@@ -41,6 +43,7 @@ class Backup:
 
     async def snapshot(self, request: web.Request) -> web.StreamResponse:
         """Send a snapshot that holds every write acknowledged before this request."""
+        self._access.check_token(request)  # it holds the passwords of sessions
         if self._running >= BACKUPS_MAX:
             raise problem_of(codes.OVERLOADED, f"{BACKUPS_MAX} backups are under way")
         self._running += 1

@@ -110,16 +110,17 @@ class Cluster:
             raise Refused(codes.NO_QUORUM, "no leader is known here")
         if to is None or leader != to:
             if replica.leading:
-                await self._hand_over(to)
+                await self._hand_over(to, request.remote)
             elif FORWARDED in request.headers:
                 raise Refused(codes.NOT_LEADER, f"{replica.node} does not lead")
             else:
+                self._server.log.warning("an operator asks for a hand-over", by=request.remote)
                 headers = self._access.forwarding_headers
                 answer = await self._relay.order(leader, "/v1/cluster/leader", body, headers)
                 return web.json_response(answer)
         return web.json_response({"leader": replica.raft.leader, "term": replica.raft.term})
 
-    async def _hand_over(self, to: NodeId | None) -> None:
+    async def _hand_over(self, to: NodeId | None, by: str | None) -> None:
         server = self._server
         replica, raft = server.replica, server.replica.raft
         if not replica.hand_over(monotonic_ms(), to):
@@ -134,7 +135,7 @@ class Cluster:
             raise Refused(codes.TIMED_OUT, f"{to} did not take over; {raft.leader} leads")
         if replica.leading:
             raise Refused(codes.TIMED_OUT, f"nobody took over; {raft.leader} leads")
-        server.log.warning("leadership handed over by an operator", to=raft.leader)
+        server.log.warning("leadership handed over by an operator", to=raft.leader, by=by)
 
     def _view(self) -> Json:
         server = self._server

@@ -25,7 +25,7 @@ CONNECTIONS_MAX: Final = 48
 ACCEPTED_AT_ONCE: Final = 16
 """By each port in one turn of the loop, before they are counted."""
 KEEP_ALIVE_S: Final = 75.0
-"""So long a connection may be silent before its first request, and after each."""
+"""So long a connection may be silent before its first request and after each; and a body take."""
 AGREE_S: Final = 10.0
 """So long it may take until both agree on a key."""
 GOODBYE_S: Final = 1.0  # requests under way get so long when the server stops
@@ -36,7 +36,10 @@ def _is_ours(record: logging.LogRecord) -> bool:
 
     A stranger could fill a disk with it, a kilobyte for each request.
     """
-    return not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError))
+    error = record.exc_info[1] if record.exc_info else None
+    if isinstance(error, UnicodeEncodeError):  # aiohttp quotes that header in its answer
+        return not error.object.startswith("Unknown Expect")
+    return not isinstance(error, HttpProcessingError | web.RequestPayloadError)
 
 
 _LOGGER: Final = logging.getLogger("aiohttp.server")
@@ -103,7 +106,9 @@ class Door:
 
     @web.middleware
     async def attend(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Let whoever is being answered stay."""
+        """Let whoever is being answered stay; who has yet to finish its question is not."""
+        if request.body_exists:
+            await _hear_out(request)
         self._busy.add(request.protocol)
         try:
             return await handler(request)
@@ -144,6 +149,17 @@ class Door:
             task.cancel()
             return True
         return False
+
+
+async def _hear_out(request: web.Request) -> None:
+    """Read the body, which the request then keeps."""
+    try:
+        async with asyncio.timeout(KEEP_ALIVE_S):
+            await request.read()
+    except TimeoutError:
+        raise web.HTTPRequestTimeout from None
+    except (web.RequestPayloadError, OSError):
+        raise web.HTTPBadRequest from None
 
 
 async def _agree(own: socket.socket, server: web.Server, tls: Tls) -> None:

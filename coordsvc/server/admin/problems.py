@@ -70,7 +70,7 @@ def response_of(problem: Problem) -> web.Response:
     }
     return web.Response(
         status=problem.status,
-        body=json.dumps(body, ensure_ascii=False).encode(),
+        body=json.dumps(body, ensure_ascii=False).encode(errors="replace"),
         content_type="application/problem+json",
     )
 

@@ -59,7 +59,7 @@ class AdminSite:
             Locks(local, access, server.log),
             Tree(local),
             Changes(local),
-            Backup(local, server.driver),
+            Backup(local, server.driver, access),
             Console(),
         )
         self._door = Door()
@@ -97,7 +97,7 @@ class AdminSite:
     def _app_of(self, rooms: Iterable[Room]) -> web.Application:
         private = [] if self._tls is None else [in_private]
         app = web.Application(
-            middlewares=[self._door.attend, answer_problems, *private],
+            middlewares=[answer_problems, *private, self._door.attend],
             client_max_size=BODY_BYTES_MAX,
         )
         app.on_response_prepare.append(self._sign)

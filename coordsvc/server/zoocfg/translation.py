@@ -78,14 +78,15 @@ def translate(pairs: Mapping[str, str], *, my_id: str | None, hostname: str) -> 
 
 def _judge(result: Translation, name: str, value: str) -> None:
     key = key_of(name)
+    said = name if name.lower().endswith("password") else f"{name} = {value}"
     if key is None:
         result.warn(f"{name}: not known here, and ignored")
     elif value.lower() in key.harmless or key.fate in {Fate.HONOURED, Fate.NEEDLESS}:
         return
     elif key.fate is Fate.REFUSED:
-        result.faults.append(f"{name} = {value}: {key.text}")
+        result.faults.append(f"{said}: {key.text}")
     else:
-        result.warn(f"{name} = {value}: ignored; {key.text}")
+        result.warn(f"{said}: ignored; {key.text}")
 
 
 class _Reader:

@@ -152,6 +152,20 @@ def test_http_over_tls_may_be_reached_from_elsewhere_and_any_certificate_will_do
     assert "zookeeper-metrics-address 10.0.0.1:3: reachable" in fault
 
 
+@pytest.mark.parametrize(
+    ("flags", "unused"),
+    [
+        (MEMBERS_SPEAK_TLS, "peer-tls-certificate-file"),
+        ({"tls-client-address": "127.0.0.1:9", "tls-client-ca-file": "b"}, "tls-client-ca-file"),
+        ({"tls-client-certificates": "required"}, "tls-client-certificates"),
+    ],
+)
+def test_http_over_tls_does_not_hide_that_other_ports_are_open(flags, unused):
+    flags = {"http-tls": "true", "tls-certificate-file": __file__, **flags}
+    (warning,) = resolve(flags=flags, environment={}).warnings
+    assert warning.startswith(f"{unused} is not used")
+
+
 def test_a_node_that_listens_everywhere_says_where_it_is_reached():
     everywhere = {"peer_address": "0.0.0.0:2281", "insecure": "true"}
     (fault,) = faults(flags={k.replace("_", "-"): v for k, v in everywhere.items()})

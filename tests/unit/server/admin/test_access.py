@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from coordsvc.server.admin.access import Access, in_private
@@ -101,6 +103,25 @@ async def test_the_token_says_more_than_any_name():
 async def test_everything_that_changes_something_is_guarded(node, method, path):
     response = await node.http.request(method, path, headers={"Origin": "http://evil.example"})
     assert response.status == 403
+
+
+@pytest.mark.parametrize(
+    ("path", "header", "status"),
+    [
+        (b"/v1/fence/check", b"Content-Encoding: gzip", b"400"),
+        (b"/v1/cluster/leader", b"Origin: \xff", b"403"),
+        (b"/v1/fence/check", b"Expect: \xff", b""),
+    ],
+)
+async def test_a_stranger_s_nonsense_is_not_logged(node, caplog, path, header, status):
+    await node.site.listen("127.0.0.1", 0)
+    reader, writer = await asyncio.open_connection(*node.site.addresses[0])
+    head = b"POST %b HTTP/1.1\r\nHost: n1\r\nContent-Length: 4\r\nConnection: close\r\n" % path
+    writer.write(head + header + b"\r\n\r\nabcd")
+    async with asyncio.timeout(5):
+        assert (await reader.read()).startswith(b"HTTP/1.1 " + status)
+    writer.close()
+    assert not caplog.records
 
 
 async def test_answers_forbid_browsers_to_make_more_of_them(node):

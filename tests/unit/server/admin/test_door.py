@@ -31,7 +31,7 @@ async def site():
         return web.Response(text="slow")
 
     app = web.Application(middlewares=[door.attend])
-    app.add_routes([web.get("/quick", quick), web.get("/slow", slow)])
+    app.add_routes([web.get("/quick", quick), web.get("/slow", slow), web.post("/quick", quick)])
     await door.open(app, "127.0.0.1", 0)
     yield door, door.addresses[0], gate
     await door.close()
@@ -97,6 +97,29 @@ async def test_who_is_being_answered_stays_and_others_are_refused_meanwhile(site
         for reader in readers:
             assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
         assert await get(address, "/quick") == "quick"
+
+
+HALF_A_BODY = b"POST /quick HTTP/1.1\r\nHost: here\r\nContent-Length: 9\r\n\r\n{"
+
+
+async def test_who_never_finishes_its_question_gives_way(site, connect, caplog):
+    _, address, _ = site
+    slow = await connect(address, CONNECTIONS_MAX)
+    for _, writer in slow:
+        writer.write(HALF_A_BODY)
+    await asyncio.sleep(0.05)
+    assert await get(address, "/quick") == "quick"
+    async with asyncio.timeout(5):
+        assert await slow[0][0].read() == b""
+    assert not caplog.records
+
+
+async def test_a_body_is_not_waited_for_without_end(site, connect, monkeypatch):
+    monkeypatch.setattr(doors, "KEEP_ALIVE_S", 0.05)
+    ((reader, writer),) = await connect(site[1], 1)
+    writer.write(HALF_A_BODY)
+    async with asyncio.timeout(5):
+        assert await reader.readline() == b"HTTP/1.1 408 Request Timeout\r\n"
 
 
 async def test_what_is_no_http_is_refused_and_not_logged(site, connect, caplog):

@@ -308,6 +308,12 @@ def test_what_would_be_less_safe_than_asked_is_refused():
     assert faults(SAMPLE + "quorum.auth.enableSasl=false\n") == []
 
 
+@pytest.mark.parametrize("store", ["keyStore", "trustStore", "quorum.keyStore"])
+def test_a_password_that_is_ignored_is_not_told(store):
+    told = warnings(translated(SAMPLE + f"ssl.{store}.password=hunter2\n"))[0]
+    assert told.startswith(f"ssl.{store}.password: ignored")
+
+
 def test_what_is_not_done_is_told_unless_nothing_is_lost():
     assert warnings(translated(SAMPLE + "skipACL=no\nforceSync=yes\nfoo.bar=1\n"))[0] == (
         "foo.bar: not known here, and ignored"
