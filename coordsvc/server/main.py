@@ -66,7 +66,7 @@ async def serve(settings: Settings, log: Logger) -> int:
         await server.stop()
     await admin.close()
     await overview.data_size.close()
-    if error is not None:
+    if server.has_failed:
         return EXIT_FATAL
     log.info("stopped")
     return 0

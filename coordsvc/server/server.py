@@ -67,6 +67,8 @@ class Server:
         self.log = log
         self.certificates = Certificates(settings, log)
         self.counters = Counters()
+        self.has_failed = False
+        """Whether it had to stop, be it while it was stopping anyway."""
         self.stopped: asyncio.Future[CoordsvcError | None] = (
             asyncio.get_running_loop().create_future()
         )
@@ -202,6 +204,7 @@ class Server:
             self.stopped.set_result(None)
 
     def _on_fatal(self, error: CoordsvcError) -> None:
+        self.has_failed = True
         if not self.stopped.done():
             self.stopped.set_result(error)
 

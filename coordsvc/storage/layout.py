@@ -20,7 +20,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from coordsvc.base.errors import SetupError
+from coordsvc.base.errors import DiskFailed, SetupError
 from coordsvc.base.ids import NodeId
 from coordsvc.storage.os_files import OsFiles
 
@@ -304,6 +304,8 @@ def _parsed(place: Path, data: bytes) -> Identity:
 def _prepared(path: Path, cluster: str, node: NodeId) -> Identity:
     for name in (_LOG, _SNAPSHOTS):
         (path / name).mkdir(mode=_FOLDER_MODE, exist_ok=True)
+    with suppress(DiskFailed):  # the folder above need not be ours to read, or to sync
+        OsFiles(path.absolute().parent).sync_names()  # whoever made this one may not have done so
     return Identity(cluster, node, secrets.randbits(32))
 
 

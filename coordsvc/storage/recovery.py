@@ -82,6 +82,8 @@ def _live_numbers(files: Files, salt: int) -> Sequence[int]:
         if _header(files, numbers[position], salt).resets:
             start = position
             break
+    if start:
+        files.sync_names()  # or the old ones could be gone, and the name of the new one too
     for number in numbers[:start]:
         files.remove(segment.name_of(number))
     live = numbers[start:]

@@ -276,7 +276,9 @@ class WriteAheadLog:
         self._files.rename(SPARE_NAME, segment.name_of(number))
         self._spare.renamed()
         self._files.sync_names()
-        return fresh
+        file.close()
+        file = self._files.open(segment.name_of(number))  # errors are to name it so
+        return Active(file, salt=self._salt, number=number, end=fresh.end, last_index=0)
 
     def _retire_oldest(self) -> None:
         oldest = self._sealed[0]

@@ -55,6 +55,18 @@ async def test_a_fatal_error_ends_it_with_a_code_of_its_own(settings, monkeypatc
     await doomed[0].stop()  # the process would be gone
 
 
+async def test_so_does_one_that_comes_while_it_stops(settings, monkeypatch):
+    class Doomed(main.Server):
+        async def start(self):
+            await super().start()
+            self.request_stop()
+            self.driver.fail(DiskFailed("gone"))
+
+    monkeypatch.setattr(main, "Server", Doomed)
+    async with asyncio.timeout(10):
+        assert await main.serve(settings, SilentLogger()) == main.EXIT_FATAL
+
+
 async def test_a_folder_is_released_when_the_start_fails(settings):
     host, port = settings.client_address.host, settings.client_address.port
     with socket.create_server((host, port)), pytest.raises(SetupError):

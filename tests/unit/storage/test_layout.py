@@ -11,6 +11,7 @@ import pytest
 
 from coordsvc.base.errors import SetupError
 from coordsvc.storage.layout import DataFolder
+from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.wal import WriteAheadLog
 
 
@@ -129,6 +130,13 @@ def test_a_log_that_was_begun_and_is_gone_is_refused_rather_than_begun_anew(path
     with pytest.raises(SetupError, match=r"log: is empty.* older copy will not do.* move the data"):
         opened(path)
     DataFolder.open_existing(path).close()  # to be looked into
+
+
+def test_the_name_of_a_folder_that_another_has_made_is_synced_too(tmp_path, monkeypatch):
+    synced = []
+    monkeypatch.setattr(OsFiles, "sync_names", lambda files: synced.append(files.place_of("")))
+    opened(tmp_path).close()
+    assert str(tmp_path.parent) in synced
 
 
 def test_a_full_disk_does_not_keep_a_node_from_starting(path, monkeypatch):

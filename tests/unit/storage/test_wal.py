@@ -2,7 +2,7 @@
 
 import pytest
 
-from coordsvc.base.errors import CorruptData
+from coordsvc.base.errors import CorruptData, DiskFailed
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.spare import NAME as SPARE
 from coordsvc.storage.wal import WriteAheadLog
@@ -260,4 +260,16 @@ def test_the_log_lives_on_a_real_disk_too(tmp_path):
     log.close()
     log = opened(files)
     assert (log.recovered.state, log.recovered.records, log.last_index) == (b"term 3", [], 500)
+    log.close()
+
+
+def test_an_error_names_a_segment_as_it_is_called_now(tmp_path, monkeypatch):
+    def fail(_):
+        raise OSError(5, "Input/output error")
+
+    log = opened(OsFiles(tmp_path))
+    log.append(1, 1, b"x")
+    monkeypatch.setattr("os.fdatasync", fail)
+    with pytest.raises(DiskFailed, match=r"0001\.log"):
+        log.sync()
     log.close()

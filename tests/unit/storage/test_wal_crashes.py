@@ -1,6 +1,7 @@
 """The log: crashes at every step, and long lives of them."""
 
 import random
+from contextlib import suppress
 
 import pytest
 from hypothesis import given, settings
@@ -251,6 +252,28 @@ def test_recovery_finds_all_that_was_synced_and_a_prefix_of_the_rest(seed, steps
         model.run(step)
     model.files.stop_at = None
     model.crash()
+
+
+@pytest.mark.parametrize("step", range(1, 6))
+def test_a_kill_in_a_reset_and_a_crash_in_the_next_start_lose_nothing(step):
+    def kill():
+        raise KeyboardInterrupt
+
+    for seed in range(20):
+        files = disk(seed)
+        log = filled(files, 20, size=250)
+        log.save_state(b"voted")
+        files.sync_names = kill
+        with pytest.raises(KeyboardInterrupt):
+            log.reset(500)
+        del files.sync_names
+        files.restart()
+        files.stop_at = files.steps + step
+        with suppress(PowerLoss):
+            opened(files)
+        files.crash()
+        found = opened(files).recovered
+        assert (found.state, found.last_index) in {(b"voted", 20), (b"voted", 500)}
 
 
 def random_step(chance):
