@@ -13,7 +13,9 @@ groups:
           action: The cluster goes on while a majority is up. Bring the node back before another fails.
 
       - alert: CoordsvcNoMajority
-        expr: count(up{job="coordsvc"} == 1) < max(coordsvc_raft_quorum_size{job="coordsvc"})
+        expr: >-
+          count(up{job="coordsvc"} == 1) < max(coordsvc_raft_quorum_size{job="coordsvc"})
+          or absent(up{job="coordsvc"} == 1)
         for: 30s
         labels: {severity: critical}
         annotations:

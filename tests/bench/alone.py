@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import random
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from statistics import mean
 
-from tests.bench import failover, memory, proc, start, workloads
+from tests.bench import calm, failover, memory, proc, start, workloads
 from tests.bench.comparison import OURS, Comparison
 from tests.bench.driven import NothingAnsweredError, PeersError, unless_it_stands_still
 from tests.bench.generator import LoadGenerator
@@ -19,6 +22,8 @@ from tests.bench.peers import Peer
 NODES_OF_TREE = memory.SMALL
 SESSIONS = 5_000
 PEER_SESSION_TTL_S = 30
+CALM_S_MAX = 15.0
+"""A JVM that has just started goes on compiling."""
 
 
 def compare_singles(
@@ -40,7 +45,9 @@ def compare_singles(
 
     take(_ours_alone(wanted, options))
     for peer in peers:
-        take(_peer_alone(peer, wanted, options, require_alike, say))
+        take(_peer_alone(peer, wanted, options, require_alike))
+    if "restart" in wanted:
+        take(_restarts(peers, options, say))
     return list(found.values())
 
 
@@ -55,17 +62,19 @@ def _ours_alone(wanted: frozenset[str], options: argparse.Namespace) -> Iterator
                 options.folder / subject, rounds=rounds, silent=subject == "silence"
             )
             yield OURS, subject, seconds
+    for number in range(rounds):
+        yield from _ours_weighed(wanted, options.folder / f"weights{number}")
+
+
+def _ours_weighed(wanted: frozenset[str], folder: Path) -> Iterator[Values]:
     if "session" in wanted:
-        with Nodes(options.folder / "sessions") as nodes, LoadGenerator() as generator:
+        with Nodes(folder / "sessions") as nodes, LoadGenerator() as generator:
             yield OURS, "session", [memory.weigh_sessions(nodes, generator, SESSIONS)]
     if wanted & {"idle", "node"}:
-        with Nodes(options.folder / "weights") as nodes, LoadGenerator() as generator:
+        with Nodes(folder / "nodes") as nodes, LoadGenerator() as generator:
             idle, per_node = memory.weigh_nodes(nodes, generator, NODES_OF_TREE)
         weighed = {"idle": idle / 1e6, "node": per_node}
         yield from ((OURS, name, [value]) for name, value in weighed.items() if name in wanted)
-    if "restart" in wanted:
-        times = start.restart_times(options.folder, rounds, NODES_OF_TREE)
-        yield OURS, "restart", [first for first, _ in times]
 
 
 def _peer_alone(
@@ -73,7 +82,6 @@ def _peer_alone(
     wanted: frozenset[str],
     options: argparse.Namespace,
     require_alike: Callable[[Sequence[Peer], Path], None],
-    say: Callable[[str], None],
 ) -> Iterator[Values]:
     rounds = options.rounds or 3
     with peer:
@@ -90,9 +98,9 @@ def _peer_alone(
                     for _ in range(rounds)
                 ]
                 yield peer.name, subject, seconds
-    if wanted & {"node", "restart"}:
+    if "node" in wanted:
         with peer:
-            yield from _peer_filled(peer, wanted, rounds, say)
+            yield peer.name, "node", [_node_bytes(peer)]
     if "session" in wanted:
         with peer:
             yield peer.name, "session", [_session_bytes(peer)]
@@ -111,20 +119,41 @@ def _session_bytes(peer: Peer) -> float:
     return mean(float(a) * 2**20 - b for a, b in zip(after, before, strict=True)) / SESSIONS
 
 
-def _peer_filled(
-    peer: Peer, wanted: frozenset[str], rounds: int, say: Callable[[str], None]
-) -> Iterator[Values]:
+def _node_bytes(peer: Peer) -> float:
+    """Return by how many bytes a node grows for each node of the tree."""
     peer.load("fill", "-n", workloads.KEYS)
     before = _sizes(peer)
     peer.load("fill", "-n", NODES_OF_TREE)
     time.sleep(memory.SETTLE_S)
-    grown = mean(a - b for a, b in zip(_sizes(peer), before, strict=True))
-    if "node" in wanted:
-        yield peer.name, "node", [grown / NODES_OF_TREE]
-    if "restart" in wanted:
-        time.sleep(start.SETTLE_S - memory.SETTLE_S)
-        seconds = [unless_it_stands_still(lambda _: restart_s(peer), say) for _ in range(rounds)]
-        yield peer.name, "restart", seconds
+    return mean(a - b for a, b in zip(_sizes(peer), before, strict=True)) / NODES_OF_TREE
+
+
+def _restarts(
+    peers: Sequence[Peer], options: argparse.Namespace, say: Callable[[str], None]
+) -> Iterator[Values]:
+    """Restart one service after the other, in changing order, while the others are calm.
+
+    Ours is timed until all three nodes serve; a peer until it takes a write, for which two do.
+    """
+    with ExitStack() as running:
+        for peer in peers:
+            running.enter_context(peer).load("fill", "-n", NODES_OF_TREE)
+        nodes, generator = running.enter_context(start.filled(options.folder))
+        turns: dict[str, Callable[[], float]] = {
+            OURS: lambda: start.restart_time(nodes, generator)[1],
+            **{peer.name: partial(_restart_again_if_need_be, peer, say) for peer in peers},
+        }
+        for _ in range(options.rounds or 3):
+            for name in random.sample(list(turns), len(turns)):
+                pids = [*nodes.roles().values(), *(pid for peer in peers for pid in peer.pids)]
+                calm.wait(
+                    pids, cores=calm.CALM_CORES, look_s=calm.LOOK_S, looks=3, within_s=CALM_S_MAX
+                )
+                yield name, "restart", [turns[name]()]
+
+
+def _restart_again_if_need_be(peer: Peer, say: Callable[[str], None]) -> float:
+    return unless_it_stands_still(lambda _: restart_s(peer), say)
 
 
 def restart_s(peer: Peer) -> float:

@@ -9,6 +9,7 @@ import subprocess
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
@@ -169,7 +170,7 @@ class Driven(ABC):
             *("-warm", 0.3, "-dur", seconds),
             addresses=[self.address_of(door)],
         )
-        return self._measure(answer, float(str(answer["per_s"])))
+        return _with_those_under_way(answer, self._measure(answer, float(str(answer["per_s"]))))
 
     def fanout(self, watchers: int, seconds: float, *, door: str) -> Measure:
         """Return one round of a watch fan-out; the writer is where the watchers are."""
@@ -201,8 +202,10 @@ class Driven(ABC):
 
     def outage_s(self, *, silent: bool, before_s: float) -> float:
         """Return the outage of writes when the leader dies; then start it again."""
-        followers = [a for a in self.addresses if a != self.leader_address]
-        command = self.command("failover", [*followers, self.leader_address], "-ttl", 1000)
+        addresses = [a for a in self.addresses if a != self.leader_address]
+        if self.name == "etcd":  # the other client would wait 20 s for a silent server's greeting
+            addresses.append(self.leader_address)
+        command = self.command("failover", addresses, "-ttl", 1000)
         with subprocess.Popen(
             command,
             stdin=subprocess.PIPE,
@@ -224,6 +227,18 @@ class Driven(ABC):
                 writer.kill()
         self.start_leader_again()
         return outage_told(fields)
+
+
+def _with_those_under_way(answer: Json, found: Measure) -> Measure:
+    """Count, as ours are counted, the operations that were under way when the round began.
+
+    Their load generator leaves these out, one for each that is outstanding: with a thousand of
+    them that is a tenth of a second's work, and more.
+    """
+    counted = int(str(answer["n"]))
+    more = (counted + int(str(answer["c"]))) / counted
+    cpu_us = {name: cost / more for name, cost in found.cpu_us.items()}
+    return replace(found, per_s=found.per_s * more, cpu_us=cpu_us)
 
 
 def outage_told(fields: list[str]) -> float:

@@ -75,12 +75,28 @@ def _rates(title: str, workload: str, goals: dict[int, float]) -> list[Row]:
     return [Row(title, Load(workload, w), Figure.RATE, times=times) for w, times in goals.items()]
 
 
-def _variants(suffix: str, load: Load, *, goals_at: int = 64) -> list[Row]:
-    """Return every plain row of `goals_at` outstanding, with its goal, under another load."""
+def _over_connections(count: int, *, goals_at: int) -> list[Row]:
+    """Return the plain rows of `goals_at` outstanding, with one on each of so many connections."""
     return [
-        replace(row, title=f"{row.title}, {suffix}", load=replace(load, subject=row.load.subject))
+        replace(
+            row,
+            title=f"{row.title}, {count:,} connections",
+            load=Load(row.load.subject, count, count),
+        )
         for row in LOOP_ROWS
         if row.load.outstanding == goals_at
+    ]
+
+
+def _all_again(suffix: str, *, door: str = "leader", idle_sessions: int = 0) -> list[Row]:
+    """Return every plain row, with its goal, in other circumstances."""
+    return [
+        replace(
+            row,
+            title=f"{row.title}, {suffix}",
+            load=replace(row.load, door=door, idle_sessions=idle_sessions),
+        )
+        for row in LOOP_ROWS
     ]
 
 
@@ -94,13 +110,11 @@ LOOP_ROWS: list[Row] = [
 ]
 IDLE_SESSIONS = 10_000
 VARIANT_ROWS: list[Row] = [
-    *_variants("64 connections", Load("", 64, 64)),
-    *_variants("1,000 connections", Load("", 1_000, 1_000), goals_at=256),
-    *_variants("through a follower", Load("", 64, door="follower")),
+    *_over_connections(64, goals_at=64),
+    *_over_connections(1_000, goals_at=256),
+    *_all_again("through a follower", door="follower"),
 ]
-AMONG_SESSIONS_ROWS: list[Row] = _variants(
-    "10,000 idle sessions", Load("", 64, idle_sessions=IDLE_SESSIONS)
-)
+AMONG_SESSIONS_ROWS: list[Row] = _all_again("10,000 idle sessions", idle_sessions=IDLE_SESSIONS)
 FANOUT_ROWS: list[Row] = [
     Row(f"last of N watchers, p50{suffix}", load, Figure.P50, times=0.5)
     for suffix, load in (

@@ -52,7 +52,8 @@ def _line(comparison: Comparison, services: Sequence[str]) -> list[str]:
             continue
         middle = median(values)
         spread = (max(values) - min(values)) / middle if middle else 0.0
-        cells += [_shown(row.figure, middle), f"{spread:.0%}", *_cpu(comparison, service)]
+        told = f"{spread:.0%}" if len(values) > 1 else "-"
+        cells += [_shown(row.figure, middle), told, *_cpu(comparison, service)]
     ratio, best = comparison.ratio, comparison.best
     verdict = "ok" if comparison.is_met else "MISSED"
     errors = sum(found.errors for found in comparison.summaries.values())

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import argparse
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
 from typing import cast
@@ -45,19 +47,22 @@ def start_times(folder: Path, rounds: int) -> list[tuple[float, float]]:
     return found
 
 
-def restart_times(folder: Path, rounds: int, count: int = SMALL) -> list[tuple[float, float]]:
-    """Return the times of clusters that were killed with `count` nodes in their trees."""
-    found = []
+@contextmanager
+def filled(folder: Path) -> Iterator[tuple[Nodes, LoadGenerator]]:
+    """Yield a cluster with a tree, which has had its quiet."""
     with Nodes(folder / "restart") as nodes, LoadGenerator() as generator:
         fill_keys(generator, nodes)
-        fill(generator, nodes, TREE, count=count)
+        fill(generator, nodes, TREE, count=SMALL)
         generator.run("drop_clients")
         time.sleep(SETTLE_S)
-        last = TREE.format(number=count - 1, branch=(count - 1) // 1000)
-        for _ in range(rounds):
-            nodes.kill_all()
-            found.append(time_to_write(nodes, generator, expect=last))
-    return found
+        yield nodes, generator
+
+
+def restart_time(nodes: Nodes, generator: LoadGenerator) -> tuple[float, float]:
+    """Kill all nodes of a `filled` cluster; return the times of their start."""
+    nodes.kill_all()
+    last = TREE.format(number=SMALL - 1, branch=(SMALL - 1) // 1000)
+    return time_to_write(nodes, generator, expect=last)
 
 
 def _print(what: str, found: list[tuple[float, float]]) -> None:
@@ -77,4 +82,5 @@ def start(options: argparse.Namespace) -> None:
 def restart(options: argparse.Namespace) -> None:
     """Print how long nodes with a tree take from exec to service."""
     what = f"restart of all three with {SMALL:,} nodes of 100 B"
-    _print(what, restart_times(options.folder, options.rounds or 3))
+    with filled(options.folder) as cluster:
+        _print(what, [restart_time(*cluster) for _ in range(options.rounds or 3)])

@@ -114,11 +114,20 @@ def test_no_goal_is_met_while_our_requests_fail(failing: str, is_met: bool) -> N
 
 
 @pytest.mark.parametrize(
-    ("way", "read_times"),
-    [("64 connections", 1.5), ("1,000 connections", 2), ("a follower", 1.5), ("sessions", 1.5)],
+    ("way", "door", "sessions"), [("a follower", "follower", 0), ("sessions", "leader", 10_000)]
 )
-def test_every_workload_is_compared_in_every_way(way: str, read_times: float) -> None:
+def test_every_row_is_compared_again(way: str, door: str, sessions: int) -> None:
+    def aims(rows: list[Row]) -> list[tuple[str, int, Figure, float]]:
+        return [(row.load.subject, row.load.outstanding, row.figure, row.times) for row in rows]
+
     rows = [row for row in (*VARIANT_ROWS, *AMONG_SESSIONS_ROWS) if row.title.endswith(way)]
+    assert aims(rows) == aims(LOOP_ROWS)
+    assert {(row.load.door, row.load.idle_sessions) for row in rows} == {(door, sessions)}
+
+
+@pytest.mark.parametrize(("way", "read_times"), [("64 connections", 1.5), ("1,000 connections", 2)])
+def test_every_workload_is_compared_over_many_connections(way: str, read_times: float) -> None:
+    rows = [row for row in VARIANT_ROWS if row.title.endswith(way)]
     rates = {row.load.subject: row.times for row in rows if row.figure is Figure.RATE}
     assert rates == {"write": 2, "churn": 1.5, "read": read_times, "local": 1.2, "lock": 4}
     assert [row.load.subject for row in rows if row.figure is Figure.P99] == ["write"]
@@ -217,6 +226,20 @@ def test_a_round_without_an_answer_is_no_measurement(
         idle.loop("put", 16, 0.4)
 
 
+@pytest.mark.parametrize("requests", [1, 2], ids=["a write", "a create and a delete"])
+def test_what_a_peer_had_under_way_when_a_round_began_counts_too(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, requests: int
+) -> None:
+    monkeypatch.setenv("PEERS_STATE", str(tmp_path))
+    (tmp_path / "goload").touch()
+    peer = OnPaper("zookeeper", tmp_path)
+    counts = {"n": 4_000, "c": 1_000, "secs": 2, "per_s": 2_000 * requests}
+    cpu = {"srv_cpu_s_per_kop": [], "cli_cpu_s_per_kop": 0.05, "foreign_cpu_s": 0}
+    monkeypatch.setattr(peer, "load", lambda *_, **__: {"p50_us": 1, "p99_us": 1, **counts, **cpu})
+    found = peer.loop("put", 1_000, 2)
+    assert (found.per_s, found.cpu_us) == (2_500 * requests, {"client": 40})
+
+
 @pytest.mark.parametrize("standstills", [0, STANDSTILLS_MAX, STANDSTILLS_MAX + 1])
 def test_a_peer_that_stood_still_is_measured_again_and_it_is_said(
     monkeypatch: pytest.MonkeyPatch,
@@ -230,7 +253,8 @@ def test_a_peer_that_stood_still_is_measured_again_and_it_is_said(
     peer.addresses, peer.leader_address = ["1:1"], "1:1"
     cpu = {"srv_cpu_s_per_kop": [], "cli_cpu_s_per_kop": 0, "foreign_cpu_s": 0}
     still: dict[str, object] = {"per_s": 0.0, "secs": 0.4}
-    answers = [still] * standstills + [{"per_s": 7.0, "secs": 1, "p50_us": 1, "p99_us": 1, **cpu}]
+    counts = {"per_s": 7.0, "n": 7, "c": 0, "secs": 1}
+    answers = [still] * standstills + [{"p50_us": 1, "p99_us": 1, **counts, **cpu}]
     lasted = list[object]()
 
     def load(*arguments: object, **_: object) -> dict[str, object]:
