@@ -124,6 +124,8 @@ class Follower:
             return False
         if not core.log.last_index and not self._may_vote_while_empty(sender, request):
             return False
+        if not core.origin.has_arrived(core.members, core.me):
+            return False
         if request.term == core.term and (core.leader or core.vote or sender) != sender:
             return False
         return (request.last_term, request.last_index) >= (core.log.last_term, core.log.last_index)
@@ -139,7 +141,7 @@ class Follower:
         if not core.origin.identity:
             return True
         is_odd = len(core.membership.voters) % 2
-        may = not core.origin.joined and not (is_odd and request.last_index)
+        may = not (is_odd and request.last_index)
         if not may and not self._has_warned:
             self._has_warned = True
             text = "this node is empty: it votes once a leader has been elected without it"

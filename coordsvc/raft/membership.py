@@ -69,6 +69,15 @@ class Origin:
         # No folder is noted of those with which a cluster began, until a leader has met them.
         return not self.joined and (self.decides_alone or not is_sole_voter(membership, node))
 
+    def has_arrived(self, members: Members, node: NodeId) -> bool:
+        """Tell whether a log with these memberships has come as far as to this folder.
+
+        Until then it could give the vote of the lost one to somebody who is as far behind. Nobody
+        needs it before: who is promoted has the entry that notes its folder.
+        """
+        noted = members.folders_of(node)
+        return not self.identity or self.identity in noted or not (noted or self.joined)
+
 
 def step_towards(
     current: Membership,
@@ -245,6 +254,10 @@ class Members:
         """Start again from a snapshot."""
         self._past = [(index, membership)]
         self._settle()
+
+    def folders_of(self, node: NodeId) -> set[int]:
+        """Return the numbers of the data folders that any of these notes for `node`."""
+        return {membership.info_of(node).identity for _, membership in self._past} - {0}
 
     def at(self, index: Index) -> Membership:
         """Return the membership that counted when the entry at `index` was the last."""

@@ -181,6 +181,24 @@ def check_fitness(target: Target, raft: RaftNode, node: NodeId, *, heard_after: 
         )
 
 
+def check_folders(change: MembersChange, target: Target, raft: RaftNode) -> None:
+    """Return if those whom `target` relies on know that they are meant; `raft` is the leader's.
+
+    Raises:
+        RefusedChange: a learner that is to vote lacks the entry that notes its data folder, without
+            which it gives no vote; or that of who is to decide alone is not known.
+
+    """
+    for info in target.infos:
+        name = info.name
+        if name in change.promote:
+            is_noted = 0 != info.identity == raft.membership.info_of(name).identity
+            is_known = is_noted and raft.peers()[name].match >= raft.membership_index
+        else:
+            is_known = bool(info.identity) or target.voters != (name,)
+        _require(is_known, Fault.NOT_CAUGHT_UP, f"the data folder of {name} is not noted yet")
+
+
 def _is_fit(raft: RaftNode, name: NodeId, heard_after: Millis) -> bool:
     view = raft.peers().get(name)
     return (

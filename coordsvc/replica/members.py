@@ -28,6 +28,7 @@ from coordsvc.replica.changes import (
     RefusedChange,
     Target,
     check_fitness,
+    check_folders,
     target_of,
 )
 from coordsvc.replica.effects import Effects
@@ -283,6 +284,7 @@ class Members:
         except RefusedChange as refused:
             if refused.fault in _MAY_PASS and now < order.since + self._election_ms:
                 order.waits_for = refused.text
+                self._note_news(now, wall_ms)  # it may be waiting for just that
                 return
             self._orders.popleft()
             self._finish(order, refused.fault, refused.text, effects)
@@ -307,9 +309,8 @@ class Members:
             )
         target = target_of(self._up_to_date(), change)
         check_fitness(target, raft, self._node, heard_after=heard_after)
-        for info in target.infos if self._node in self._heard else ():
-            if info.name in change.promote and not info.identity:  # the gate would turn it away
-                raise RefusedChange(Fault.NOT_CAUGHT_UP, f"the folder of {info.name} is not known")
+        if self._node in self._heard:  # else members are known by their names alone
+            check_folders(change, target, raft)
         return target
 
     def _propose(self, target: Target, now: Millis, wall_ms: Millis) -> Index | Refusal:
@@ -328,13 +329,8 @@ class Members:
         membership = raft.membership
         if membership.voters_old or raft.membership_index > raft.commit:
             return
-        said = [self._lately(name) for name in members_of(membership)]
-        if (membership, said) != self._noted:
-            news = self._up_to_date()
-            if news != membership:
-                self._propose(Target(news.voters, news.learners, news.infos), now, wall_ms)
-                return
-            self._noted = membership, said
+        if self._note_news(now, wall_ms):
+            return
         ready = self._ready_learner(now) if membership.learners else None
         if ready is None:
             return
@@ -346,6 +342,18 @@ class Members:
         else:
             self._log.info("promoting", learner=ready, voters=", ".join(target.voters))
             self._propose(target, now, wall_ms)
+
+    def _note_news(self, now: Millis, wall_ms: Millis) -> bool:
+        """Propose what members say of themselves, if that is news; tell whether it is."""
+        membership = self._raft.membership
+        said = [self._lately(name) for name in members_of(membership)]
+        if (membership, said) != self._noted:
+            news = self._up_to_date()
+            if news != membership:
+                self._propose(Target(news.voters, news.learners, news.infos), now, wall_ms)
+                return True
+            self._noted = membership, said
+        return False
 
     def _up_to_date(self) -> Membership:
         """Return the membership in force with what its members say of themselves."""

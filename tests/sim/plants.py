@@ -13,6 +13,7 @@ from coordsvc.base.ids import Index
 from coordsvc.raft.core import Core
 from coordsvc.raft.follower import Follower
 from coordsvc.raft.leader import Leader
+from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import Entry, HardState
 from coordsvc.raft.quorum import Majority
 from coordsvc.raft.ready import Ready
@@ -251,6 +252,7 @@ def learner_counted(patch: pytest.MonkeyPatch) -> None:
 def member_with_an_empty_folder_votes(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Gate, "refusal_of", lambda self, greeting: None)
     patch.setattr(Follower, "_may_vote_while_empty", lambda self, sender, request: True)
+    patch.setattr(Origin, "has_arrived", lambda self, members, node: True)
 
 
 def retry_applied_twice(patch: pytest.MonkeyPatch) -> None:

@@ -145,3 +145,17 @@ def test_what_is_known_of_who_goes_stays_for_as_long_as_it_votes() -> None:
     a, b = MemberInfo("a", 1), MemberInfo("b", 2)
     joint = rules.step_towards(Membership(("a", "b"), infos=(a, b)), ["a"], [], [a])
     assert (joint.infos, rules.leave(joint).infos) == ((a, b), (a,))
+
+
+@pytest.mark.parametrize(
+    ("noted", "founder", "joined"),
+    [((0,), True, False), ((0, 1), False, False), ((1, 0), False, False), ((1, 2, 0), True, True)],
+)
+def test_a_folder_has_arrived_when_it_is_noted_and_a_founder_s_until_another_is(
+    noted, founder, joined
+):
+    members = Members(0, Membership(("a",)))
+    for index, folder in enumerate(noted, 1):
+        members.append(index, Membership(("a",), infos=(MemberInfo("a", folder),)))
+    assert Origin(2).has_arrived(members, "a") is founder
+    assert Origin(2, joined=True).has_arrived(members, "a") is joined

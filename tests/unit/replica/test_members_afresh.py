@@ -191,6 +191,74 @@ def test_who_is_taken_in_afresh_is_let_in_only_when_its_old_vote_counts_no_longe
     assert not cluster[lost].members.gate.standing
 
 
+def test_who_has_only_the_beginning_of_the_log_does_not_vote_for_one_that_is_as_far_behind():
+    cluster = Cluster(known=True, start=False, kept=1_000)
+    cluster.stop("c")
+    cluster.elect()
+    raft, (stale,) = cluster[cluster.leader].raft, cluster.followers
+    cluster.stop(stale)
+    cluster.start("c")
+    cluster.advance(500)
+    ordered(cluster, MembersChange(add=tuple(MemberInfo(name, joins=True) for name in "de")))
+    for name in "de":
+        cluster.join(name)
+    cluster.advance(3_000)
+    cluster.stop("c")
+    replace(cluster, "c")
+    leader, last = cluster.leader, cluster[stale].raft.last_index
+    cluster.join("c")
+    cluster.isolate("c")
+    cluster["c"].receive(leader, AppendRequest(raft.term, 0, 0, last, raft.entries(1, last)), 0)
+    cluster.down.discard(stale)
+    cluster.heal(stale, "c")
+    cluster.advance(5_000)
+    assert cluster["c"].raft.last_index == last
+    assert not cluster[stale].leading
+
+
+def test_a_founder_that_came_late_is_left_to_decide_alone_only_when_its_folder_is_noted():
+    cluster = Cluster(known=True, start=False, kept=1_000)
+    cluster.stop("c")
+    cluster.elect()
+    leader = cluster[cluster.leader]
+    for change in (MembersChange(add=(MemberInfo("d"),)), MembersChange(remove=("a", "b"))):
+        leader.change_members(change, lambda _: None)
+    while not leader.raft.membership.learners:
+        cluster.advance(1)
+    cluster.advance(1)
+    cluster.start("c")
+    cluster.advance(5_000)
+    assert cluster["c"].leading
+
+
+def test_nobody_is_promoted_who_lacks_the_entry_that_notes_its_folder():
+    """It would give no vote, and of two voters that would leave no leader for ever."""
+    cluster = Cluster("a", known=True)
+    ordered(cluster, MembersChange(add=(MemberInfo("b"),)))
+    leader, send, outcomes = cluster["a"], cluster.send, []
+
+    def send_until_then(sender, receiver, message, encoder):
+        if type(message) is not AppendRequest or not leader.raft.membership.info_of("b").identity:
+            send(sender, receiver, message, encoder)
+
+    cluster.send = send_until_then
+    cluster.join("b")
+    cluster.advance(500)
+    assert 0 < cluster["b"].raft.last_index < leader.raft.membership_index
+    leader.change_members(MembersChange(promote=("b",)), outcomes.append)
+    cluster.advance(2_000)
+    assert "not noted yet" in outcomes[0].text
+
+
+def test_nobody_begins_afresh_and_votes_in_one_step():
+    cluster = Cluster(known=True)
+    name, outcomes = cluster.followers[0], []
+    change = MembersChange(add=(MemberInfo(name),), promote=(name,), remove=(name,))
+    cluster[cluster.leader].change_members(change, outcomes.append)
+    cluster.advance(2_000)
+    assert "not noted yet" in outcomes[0].text
+
+
 def test_nobody_is_promoted_whose_folder_is_not_noted():
     cluster = Cluster(known=True)
     leader, outcomes = cluster[cluster.leader], []
