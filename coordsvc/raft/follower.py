@@ -122,15 +122,17 @@ class Follower:
         core = self._core
         if request.term < core.term:
             return False
-        if not core.log.last_index and not self._may_vote_while_empty(sender, request):
+        if not core.log.last_index and not self._may_vote_while_empty(request):
+            self._withhold(sender, "this node is empty")
             return False
         if not core.origin.has_arrived(core.members, core.me):
+            self._withhold(sender, "the log of this node ends before it was taken in")
             return False
         if request.term == core.term and (core.leader or core.vote or sender) != sender:
             return False
         return (request.last_term, request.last_index) >= (core.log.last_term, core.log.last_index)
 
-    def _may_vote_while_empty(self, sender: NodeId, request: VoteRequest) -> bool:
+    def _may_vote_while_empty(self, request: VoteRequest) -> bool:
         """Tell whether a node without any entry may vote: it may be one that has lost its folder.
 
         The others find that out by its number, unless they have not heard of the old one. So it
@@ -141,12 +143,14 @@ class Follower:
         if not core.origin.identity:
             return True
         is_odd = len(core.membership.voters) % 2
-        may = not (is_odd and request.last_index)
-        if not may and not self._has_warned:
+        return not (is_odd and request.last_index)
+
+    def _withhold(self, sender: NodeId, reason: str) -> None:
+        """Say once why there is no vote from here."""
+        if not self._has_warned:
             self._has_warned = True
-            text = "this node is empty: it votes once a leader has been elected without it"
-            core.logger.warning(text, candidate=sender)
-        return may
+            text = f"{reason}: it votes once a leader has been elected without it"
+            self._core.logger.warning(text, candidate=sender)
 
     # What a leader says.
 

@@ -285,6 +285,8 @@ class Members:
             if refused.fault in _MAY_PASS and now < order.since + self._election_ms:
                 order.waits_for = refused.text
                 self._note_news(now, wall_ms)  # it may be waiting for just that
+                if order.change.expected != ANY_REVISION:  # which changes nothing that it meant
+                    order.change = replace(order.change, expected=raft.membership_index)
                 return
             self._orders.popleft()
             self._finish(order, refused.fault, refused.text, effects)

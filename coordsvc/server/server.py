@@ -67,8 +67,7 @@ class Server:
         self.log = log
         self.certificates = Certificates(settings, log)
         self.counters = Counters()
-        self.has_failed = False
-        """Whether it had to stop, be it while it was stopping anyway."""
+        self.has_failed = False  # also while it was stopping anyway
         self.stopped: asyncio.Future[CoordsvcError | None] = (
             asyncio.get_running_loop().create_future()
         )

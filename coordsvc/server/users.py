@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 _QUOTED: Final = r'"((?:\\.|[^"\\])*)"'
-_JAAS_COMMENT: Final = re.compile(rf"({_QUOTED})|//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
+_JAAS_COMMENT: Final = re.compile(rf"({_QUOTED})|(?://|#)[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
 _JAAS_SERVER: Final = re.compile(rf'\bServer\s*\{{((?:{_QUOTED}|[^"}}])*)\}}\s*;')
 _JAAS_USER: Final = re.compile(rf"\buser_(\S+?)\s*=\s*{_QUOTED}")
 

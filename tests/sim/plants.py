@@ -251,7 +251,7 @@ def learner_counted(patch: pytest.MonkeyPatch) -> None:
 
 def member_with_an_empty_folder_votes(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Gate, "refusal_of", lambda self, greeting: None)
-    patch.setattr(Follower, "_may_vote_while_empty", lambda self, sender, request: True)
+    patch.setattr(Follower, "_may_vote_while_empty", lambda self, request: True)
     patch.setattr(Origin, "has_arrived", lambda self, members, node: True)
 
 

@@ -250,6 +250,17 @@ def test_nobody_is_promoted_who_lacks_the_entry_that_notes_its_folder():
     assert "not noted yet" in outcomes[0].text
 
 
+def test_to_note_a_folder_does_not_outdate_the_revision_of_the_change_that_waits_for_it():
+    cluster = Cluster(known=True)
+    ordered(cluster, MembersChange(add=(MemberInfo("d"),)))
+    leader, outcomes = cluster[cluster.leader], []
+    change = MembersChange(promote=("d",), expected=leader.raft.membership_index)
+    leader.change_members(change, outcomes.append)
+    cluster.join("d")
+    cluster.advance(2_000)
+    assert [outcome.fault for outcome in outcomes] == [None]
+
+
 def test_nobody_begins_afresh_and_votes_in_one_step():
     cluster = Cluster(known=True)
     name, outcomes = cluster.followers[0], []

@@ -34,6 +34,7 @@ def test_who_is_commented_out_is_no_user():
     Server {
         DigestLoginModule required  // that isn't "closed
         user_bob="new"  // user_bob="leaked"
+        # user_old="pw
         /* user_fired="pw"
         }; */ user_ann="http://a/*b*/};";
     };
