@@ -192,7 +192,8 @@ def check_folders(change: MembersChange, target: Target, raft: RaftNode) -> None
     for info in target.infos:
         name = info.name
         if name in change.promote:
-            is_noted = 0 != info.identity == raft.membership.info_of(name).identity
+            noted = raft.membership.info_of(name).identity
+            is_noted = bool(noted) and noted == info.identity
             is_known = is_noted and raft.peers()[name].match >= raft.membership_index
         else:
             is_known = bool(info.identity) or target.voters != (name,)

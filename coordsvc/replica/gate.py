@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.base.ports import Logger
-from coordsvc.raft.membership import is_sole_voter, members_of
+from coordsvc.raft.membership import is_sole_voter, is_voter, members_of
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica.messages import Dismissal
@@ -73,8 +73,7 @@ class Gate:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
         # Of a voter that was never met here, a later leader may have met another folder.
-        votes = info.name in known.voters or info.name in known.voters_old
-        is_later = not identity and votes and greeting.waits_to_be_added
+        is_later = not identity and is_voter(known, info.name) and greeting.waits_to_be_added
         if is_later or identity not in (0, info.identity):
             return Dismissal(
                 index,
