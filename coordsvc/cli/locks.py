@@ -78,7 +78,11 @@ def _age(claim: Fields) -> str:
 @click.command(params=parameters())
 @click.argument("name")
 def show(name: str) -> None:
-    """Show who holds the lock NAME, who waits for it, and how to break it."""
+    """Show who holds the lock NAME, who waits for it, and how to break it.
+
+    The node that a lock has made for itself goes two seconds after its last use: then it is
+    not found (exit code 3).
+    """
     options = shared()
     path = place_of(name)
     with options.reader() as connection, failures(path):
@@ -87,15 +91,25 @@ def show(name: str) -> None:
     if output.is_json(options.output):
         output.print_json(lock.fields())
         return
+    delay = _delay(lock)
     if not lock.holders and not lock.queue:
-        output.print_line(f"{path} is free")
+        output.print_line(delay or f"{path} is free")
         return
     columns = ("state", "client", "session", "token", "since", "shared", "note")
     rows = [*_claim_rows("holds", lock.holders), *_claim_rows("waits", lock.queue)]
     output.print_rows("table", columns, rows)
     if len(rows) < lock.holding + lock.waiting:
         options.say(f"in all {lock.holding} hold it, {lock.waiting} wait: these are the first")
+    if delay:
+        options.say(delay)
     options.say(f"take it away: coordctl locks break {name}")
+
+
+def _delay(lock: Lock) -> str | None:
+    if not lock.free_at_ms:
+        return None
+    left = output.duration(lock.free_at_ms - time.time() * 1000)
+    return f"{lock.path} is closed for {left} more: a holder with a lock delay has vanished"
 
 
 def _claim_rows(state: str, claims: Claims) -> Iterator[Fields]:

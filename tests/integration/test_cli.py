@@ -193,9 +193,11 @@ def test_a_lock_that_is_taken_is_waited_for_or_not(ctl):
 
 def test_breaking_a_lock_ends_its_command_with_76(ctl, tmp_path):
     told = tmp_path / "told"
-    script = f'trap "echo term > {told}; exit 3" TERM; sleep 30 & wait'
+    script = f'trap "echo term > {told}; exit 3" TERM; echo ready; sleep 30 & wait'
+    ctl("put", "/locks/broken", "")  # a node that the lock has made goes two seconds after it
     holder = ctl.start("lock", "broken", "--note", "me", "--", "sh", "-c", script)
     try:
+        assert holder.stdout.readline() == "ready\n"
         shown(ctl, "/locks/broken", "me")
         lock = json.loads(ctl("locks", "show", "broken", "-o", "json"))
         assert lock["holders"][0]["note"] == "me"

@@ -52,6 +52,14 @@ def test_show_of_a_free_lock(ctl, server):
     assert ctl("locks", "show", "a").stdout == "/locks/a is free\n"
 
 
+def test_a_lock_that_its_delay_keeps_closed_is_not_called_free(ctl, server):
+    closed = "/locks/a is closed for 29s more: a holder with a lock delay has vanished\n"
+    server.answers[ops.LOCK_GET] = (codes.OK, ["/locks/a", [], [], 90_000])
+    assert ctl("locks", "show", "a").stdout == closed
+    server.answers[ops.LOCK_GET] = (codes.OK, ["/locks/a", [], [WAITER], 90_000])
+    assert closed in ctl("locks", "show", "a").stderr
+
+
 @pytest.mark.parametrize(("count", "text"), [(2, "2 lost it"), (0, "nobody held it")])
 def test_break_takes_it_away(ctl, server, count, text):
     server.answers[ops.BREAK] = (codes.OK, count)
