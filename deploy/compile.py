@@ -56,6 +56,7 @@ ROOMS: Final = (
     "client/coordsvc_client/clock.py",
     "client/coordsvc_client/conversation.py",
     "client/coordsvc_client/greeting.py",
+    "client/coordsvc_client/inbox.py",
     "client/coordsvc_client/lease.py",
     "client/coordsvc_client/link.py",
     "client/coordsvc_client/requests.py",

@@ -29,7 +29,7 @@ from coordsvc.protocols.zookeeper.records import (
     pack_path_watch,
     pack_set_data,
 )
-from coordsvc_client import Client, connect
+from coordsvc_client import Client, WatchStream, connect
 
 NODES: Final = 3
 ATTEMPTS: Final = 20
@@ -124,6 +124,17 @@ async def watch_together(clients: list[Client]) -> None:
             await clients[0].create(f"/load/seen-{number}", VALUE)
             for stream in streams:
                 await anext(stream)
+        await call_back(clients[0], streams)
+
+
+async def call_back(writer: Client, streams: list[WatchStream]) -> None:
+    """Have listeners called for as many nodes more."""
+    listening = [asyncio.create_task(stream.each(id)) for stream in streams]
+    for number in range(CHANGES):
+        await writer.create(f"/load/heard-{number}", VALUE)
+    for stream in streams:
+        await stream.aclose()
+    await asyncio.gather(*listening)
 
 
 async def ask_natively(addresses: list[str]) -> None:

@@ -1,94 +1,18 @@
-"""The events of one watch, as an asynchronous iterator with a bounded queue."""
+"""The events of one watch, as an asynchronous iterator or as calls of a listener."""
 
 from __future__ import annotations
 
-import asyncio
+import inspect
 import weakref
-from collections import deque
+from collections.abc import Callable
 from types import TracebackType
-from typing import Final, Self
+from typing import Self
 
 from coordsvc_client.chroot import Chroot
-from coordsvc_client.errors import Closed, CoordError, error_for
+from coordsvc_client.errors import BadRequest, Closed
+from coordsvc_client.inbox import Caller, Inbox
 from coordsvc_client.link import Link
-from coordsvc_client.model import EVENT_KINDS, Event, stat_of
-from coordsvc_client.watching import Watch
-
-QUEUE_MAX: Final = 10_000
-"""Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
-
-
-class _Buffer:
-    """What has arrived and was not yet taken; belongs to the watch, not to its consumer."""
-
-    def __init__(self, link: Link, chroot: Chroot, path: str, mode: int) -> None:
-        self.link = link
-        self.loop = asyncio.get_running_loop()
-        self.chroot = chroot
-        self.path = path
-        self.mode = mode
-        self.with_data = True
-        self.events: deque[Event] = deque()
-        self.fault: CoordError | None = None
-        self.watch: Watch | None = None
-        self.waiting: list[asyncio.Future[None]] = []
-        """Of those who wait for something to look at. An `asyncio.Event` would cost each event a
-        coroutine more, and before Python 3.12 a system call."""
-        self.settled = asyncio.Event()
-        """Set once a server has taken the watch up, or it has failed or was closed."""
-
-    def start(self, *, since: int, resync: bool) -> None:
-        """Set the watch up."""
-        self.watch = Watch(
-            self.chroot.inner(self.path),
-            mode=self.mode,
-            since=since,
-            with_data=self.with_data,
-            deliver=self.deliver,
-            fail=self.fail,
-        )
-        self.watch.resync = resync
-        self.watch.on_start = self.settled.set
-        self.link.conversation.watches.add(self.watch)
-        self.link.poke()
-
-    def stop(self) -> None:
-        """Take the watch down."""
-        if self.watch is not None:
-            self.link.conversation.watches.remove(self.watch)
-            self.watch = None
-            self.link.poke()
-
-    def discard(self) -> None:
-        """Take the watch down; the stream was collected as garbage, in whatever thread."""
-        if not self.loop.is_closed():
-            self.loop.call_soon_threadsafe(self.stop)
-
-    def deliver(
-        self, kind: int, path: str, revision: int, stat: list[int] | None, data: bytes | None
-    ) -> None:
-        """Take one event from the conversation."""
-        if len(self.events) >= QUEUE_MAX:
-            # The consumer is too slow. It learns of the cut once it has taken what is there.
-            self.stop()
-            return
-        numbers = None if stat is None else stat_of(stat)
-        event = Event(EVENT_KINDS[kind], self.chroot.outer(path), revision, numbers, data)
-        self.events.append(event)
-        self.wake()
-
-    def fail(self, code: int, text: str) -> None:
-        """Take the end of the watch from the conversation."""
-        self.fault = error_for(code, text, path=self.path)
-        self.wake()
-
-    def wake(self) -> None:
-        """Let the consumer look again."""
-        if self.fault is not None:
-            self.settled.set()
-        for arrived in self.waiting:
-            if not arrived.done():
-                arrived.set_result(None)
+from coordsvc_client.model import Event
 
 
 class WatchStream:
@@ -109,11 +33,11 @@ class WatchStream:
         since: int = 0,
         data: bool = True,
     ) -> None:
-        self._buffer = _Buffer(link, chroot, path, mode)
-        self._buffer.with_data = data
+        self._inbox = Inbox(link, chroot, path, mode)
+        self._inbox.with_data = data
         self._closed = False
-        self._buffer.start(since=since, resync=False)
-        self._finalizer = weakref.finalize(self, self._buffer.discard)
+        self._inbox.start(since=since, resync=False)
+        self._finalizer = weakref.finalize(self, self._inbox.discard)
         self._finalizer.atexit = False
 
     def __aiter__(self) -> WatchStream:
@@ -122,31 +46,56 @@ class WatchStream:
 
     async def __anext__(self) -> Event:
         """Return the next event; wait for it as long as it takes."""
-        buffer = self._buffer
-        while not buffer.events:
+        inbox = self._inbox
+        while not inbox.events:
             if self._closed:
                 raise StopAsyncIteration
-            if buffer.fault is not None:
-                raise buffer.fault
-            if buffer.watch is None:
-                buffer.start(since=0, resync=True)
-            arrived = buffer.loop.create_future()
-            buffer.waiting.append(arrived)
+            arrived = inbox.expect()
             try:
                 await arrived
             finally:
-                buffer.waiting.remove(arrived)
-        return buffer.events.popleft()
+                inbox.waiting.remove(arrived)
+        return inbox.events.popleft()
+
+    async def each(self, listener: Callable[[Event], object]) -> None:
+        """Do what `async for event in self: listener(event)` does, without a task's turn for each.
+
+        The listener is called as the event is read from the connection: mostly outside the
+        caller's task and its context variables, and it must not block. It is never called once
+        the caller is cancelled. What it raises is raised here, and later events wait in the stream.
+
+        Raises:
+            BadRequest: the listener is a coroutine function, or the stream has one already.
+            CoordError: the watch cannot go on.
+
+        """
+        inbox = self._inbox
+        if inspect.iscoroutinefunction(listener):
+            raise BadRequest("nobody would await this listener: use `async for`", path=inbox.path)
+        if inbox.caller is not None:
+            raise BadRequest("a stream has one listener at a time", path=inbox.path)
+        while not self._closed:
+            if inbox.events:
+                listener(inbox.events.popleft())
+                continue
+            caller = inbox.caller = Caller(listener, inbox.expect())
+            try:
+                await caller.woken
+            finally:
+                inbox.caller = None
+                inbox.waiting.remove(caller.woken)
+            if caller.error is not None:
+                raise caller.error
 
     def pending(self) -> int:
         """Return how many events are here already."""
-        return len(self._buffer.events)
+        return len(self._inbox.events)
 
     async def __aenter__(self) -> Self:
         """Wait until a server has taken the watch up: no change after that is missed."""
-        await self._buffer.settled.wait()
-        if self._buffer.fault is not None:
-            raise self._buffer.fault
+        await self._inbox.settled.wait()
+        if self._inbox.fault is not None:
+            raise self._inbox.fault
         return self
 
     async def __aexit__(
@@ -162,13 +111,13 @@ class WatchStream:
         """End the watch; whoever iterates sees the end."""
         self._closed = True
         self._finalizer.detach()
-        self._buffer.stop()
-        self._buffer.events.clear()
-        self._buffer.settled.set()
-        self._buffer.wake()
+        self._inbox.stop()
+        self._inbox.events.clear()
+        self._inbox.settled.set()
+        self._inbox.wake()
 
     def client_closed(self) -> None:
         """Note that the client is closed: whoever iterates gets `Closed`."""
-        self._buffer.watch = None
-        self._buffer.fault = Closed("the client has been closed")
-        self._buffer.wake()
+        self._inbox.watch = None
+        self._inbox.fault = Closed("the client has been closed")
+        self._inbox.wake()

@@ -30,8 +30,6 @@ class Tally:
         if self._count == self._watchers:
             self.complete.set()
 
-    def event(
-        self, _kind: int, _path: str, _revision: int, _stat: list[int] | None, _data: bytes | None
-    ) -> None:
+    def event(self, _event: object) -> None:
         """Count what a watch of the client library delivers."""
         self.one()

@@ -97,9 +97,13 @@ async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loo
     ends = Ends()
     clients, wires = await linked(ends)
     tally = Tally(ROUNDS * CONNECTIONS)
+
+    def deliver(*_event: object) -> None:
+        tally.one()
+
     for client, wire in zip(clients, wires, strict=True):
         watch = Watch(
-            PATH, mode=ops.WATCH_NODE, since=0, with_data=False, deliver=tally.event, fail=Mock()
+            PATH, mode=ops.WATCH_NODE, since=0, with_data=False, deliver=deliver, fail=Mock()
         )
         client.link.conversation.watches.add(watch)
         client.link.poke()

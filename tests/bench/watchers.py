@@ -6,15 +6,14 @@ Events come without the node's data, as ZooKeeper's do.
 from __future__ import annotations
 
 import asyncio
-import sys
 import time
-from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from functools import partial
 from typing import Literal, NamedTuple, TypeAlias
 
 from coordsvc_client import Client
 from coordsvc_client.stream import WatchStream
-from coordsvc_client.watching import Watch
 from coordsvc_client.wire import codes, ops
 from tests.bench.bare import connect_bare
 from tests.bench.crowd import REQUEST_S, close_clients, connect_clients
@@ -24,8 +23,8 @@ from tests.bench.tally import Tally
 PATH = f"{ROOT}/watched"
 
 Receiver: TypeAlias = Literal["called back", "awaited", "bare"]
-"""Who watches: a client of the library that calls back, one whose stream a task iterates, or a
-bare connection, which shows what the service costs by itself."""
+"""Who watches: a client of the library whose stream calls back (`each`), one whose stream a task
+iterates, or a bare connection, which shows what the service costs by itself."""
 
 
 class Times(NamedTuple):
@@ -64,41 +63,34 @@ async def _bare(addresses: list[str], count: int, tally: Tally) -> AsyncIterator
         bare.close()
 
 
-@asynccontextmanager
-async def _called_back(addresses: list[str], count: int, tally: Tally) -> AsyncIterator[None]:
-    clients = await connect_clients(addresses, count)
-    for client in clients:
-        watch = Watch(
-            PATH,
-            mode=ops.WATCH_NODE,
-            since=0,
-            with_data=False,
-            deliver=tally.event,
-            fail=lambda code, text: sys.exit(f"a watch failed: {code} {text}"),
-        )
-        started = asyncio.Event()
-        watch.on_start = started.set
-        client.link.conversation.watches.add(watch)
-        client.link.poke()
-        await started.wait()
-    yield
-    await close_clients(clients)
+async def _called_back(stream: WatchStream, tally: Tally) -> None:
+    await stream.each(tally.event)
+
+
+async def _awaited(stream: WatchStream, tally: Tally) -> None:
+    async for _ in stream:
+        tally.one()
 
 
 @asynccontextmanager
-async def _awaited(addresses: list[str], count: int, tally: Tally) -> AsyncIterator[None]:
-    async def consume(stream: WatchStream) -> None:
-        async for _ in stream:
-            tally.one()
-
+async def _clients(
+    consume: Callable[[WatchStream, Tally], Coroutine[None, None, None]],
+    addresses: list[str],
+    count: int,
+    tally: Tally,
+) -> AsyncIterator[None]:
     clients = await connect_clients(addresses, count)
     async with asyncio.TaskGroup() as tasks, AsyncExitStack() as streams:
         for client in clients:
             stream = await streams.enter_async_context(client.watch(PATH, data=False))
-            tasks.create_task(consume(stream))
+            tasks.create_task(consume(stream, tally))
         yield
     await close_clients(clients)
 
 
-WATCHERS = {"called back": _called_back, "awaited": _awaited, "bare": _bare}
+WATCHERS: dict[str, Callable[[list[str], int, Tally], AbstractAsyncContextManager[None]]] = {
+    "called back": partial(_clients, _called_back),
+    "awaited": partial(_clients, _awaited),
+    "bare": _bare,
+}
 """By receiver: what has so many watch at these addresses meanwhile, and counts in the tally."""

@@ -4,7 +4,7 @@ import pytest
 
 from coordsvc_client import (
     EventKind,
-    stream,
+    inbox,
 )
 from coordsvc_client.wire import codes, ops
 from tests.unit.client.fakecluster import FakeCluster
@@ -49,12 +49,12 @@ async def test_a_history_that_was_cut_gives_a_resync_and_later_events_follow():
 async def test_a_consumer_that_is_too_slow_gets_what_fitted_and_then_a_resync():
     cluster = FakeCluster()
     async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
-        for number in range(stream.QUEUE_MAX + 5):
+        for number in range(inbox.QUEUE_MAX + 5):
             cluster.revision += 1
             cluster.do_create(c.session, f"/n{number}", b"", 0, False, False, 0, [])
         await asyncio.sleep(0.1)
-        assert events.pending() == stream.QUEUE_MAX
-        for _ in range(stream.QUEUE_MAX):
+        assert events.pending() == inbox.QUEUE_MAX
+        for _ in range(inbox.QUEUE_MAX):
             assert (await anext(events)).kind is EventKind.CREATED
         assert (await anext(events)).kind is EventKind.RESYNC
         await c.create("/later")
@@ -107,7 +107,7 @@ async def test_who_looks_for_events_with_a_timeout_leaves_nothing_behind():
     async with await cluster.connect() as c, c.watch("/") as events:
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(anext(events), 1)
-        assert events._buffer.waiting == []
+        assert events._inbox.waiting == []
 
 
 @virtual
@@ -117,7 +117,7 @@ async def test_events_that_come_together_wake_who_waits_once():
         first = asyncio.ensure_future(anext(events))
         await asyncio.sleep(1)
         for path in ("/a", "/b"):
-            events._buffer.deliver(ops.CREATED, path, 9, None, None)
+            events._inbox.deliver(ops.CREATED, path, 9, None, None)
         assert [(await first).path, (await anext(events)).path] == ["/a", "/b"]
 
 

@@ -1,0 +1,126 @@
+"""Where the events of one watch arrive: a bounded queue, or the listener of who waits for them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from typing import Final
+
+from coordsvc_client.chroot import Chroot
+from coordsvc_client.errors import CoordError, error_for
+from coordsvc_client.link import Link
+from coordsvc_client.model import EVENT_KINDS, Event, stat_of
+from coordsvc_client.watching import Watch
+
+QUEUE_MAX: Final = 10_000
+"""Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
+
+
+class Caller:
+    """A task that waits in `each`, and has its listener called meanwhile."""
+
+    def __init__(self, listener: Callable[[Event], object], woken: asyncio.Future[None]) -> None:
+        self.listener = listener
+        self.woken = woken
+        """Done from the moment that the task is cancelled, or has something to look at."""
+        self.error: BaseException | None = None
+
+
+class Inbox:
+    """What has arrived and was not yet taken; belongs to the watch, not to its consumer."""
+
+    def __init__(self, link: Link, chroot: Chroot, path: str, mode: int) -> None:
+        self.link = link
+        self.loop = asyncio.get_running_loop()
+        self.chroot = chroot
+        self.path = path
+        self.mode = mode
+        self.with_data = True
+        self.events: deque[Event] = deque()
+        self.fault: CoordError | None = None
+        self.watch: Watch | None = None
+        self.waiting: list[asyncio.Future[None]] = []
+        """Of those who wait for something to look at. An `asyncio.Event` would cost each event a
+        coroutine more, and before Python 3.12 a system call."""
+        self.caller: Caller | None = None
+        self.settled = asyncio.Event()
+        """Set once a server has taken the watch up, or it has failed or was closed."""
+
+    def start(self, *, since: int, resync: bool) -> None:
+        """Set the watch up."""
+        self.watch = Watch(
+            self.chroot.inner(self.path),
+            mode=self.mode,
+            since=since,
+            with_data=self.with_data,
+            deliver=self.deliver,
+            fail=self.fail,
+        )
+        self.watch.resync = resync
+        self.watch.on_start = self.settled.set
+        self.link.conversation.watches.add(self.watch)
+        self.link.poke()
+
+    def stop(self) -> None:
+        """Take the watch down."""
+        if self.watch is not None:
+            self.link.conversation.watches.remove(self.watch)
+            self.watch = None
+            self.link.poke()
+
+    def discard(self) -> None:
+        """Take the watch down; the stream was collected as garbage, in whatever thread."""
+        if not self.loop.is_closed():
+            self.loop.call_soon_threadsafe(self.stop)
+
+    def deliver(
+        self, kind: int, path: str, revision: int, stat: list[int] | None, data: bytes | None
+    ) -> None:
+        """Take one event from the conversation."""
+        if len(self.events) >= QUEUE_MAX:
+            # The consumer is too slow. It learns of the cut once it has taken what is there.
+            self.stop()
+            return
+        numbers = None if stat is None else stat_of(stat)
+        event = Event(EVENT_KINDS[kind], self.chroot.outer(path), revision, numbers, data)
+        caller, link = self.caller, self.link
+        # After a pause of this process the events are heard before it is noticed that the lease
+        # is over. The holder of a lock must be cancelled first, so they go the way of its task.
+        if caller is None or caller.woken.done() or not link.conversation.lease.holds(link.clock()):
+            self.events.append(event)
+            self.wake()
+            return
+        try:
+            caller.listener(event)
+        except BaseException as error:  # noqa: BLE001 - it is the user's, and raised in its task
+            caller.error = error
+            self.wake()
+
+    def fail(self, code: int, text: str) -> None:
+        """Take the end of the watch from the conversation."""
+        self.fault = error_for(code, text, path=self.path)
+        self.wake()
+
+    def expect(self) -> asyncio.Future[None]:
+        """Return what `wake` will finish; who has awaited it takes it out of `waiting`.
+
+        Raises:
+            CoordError: the watch has ended.
+
+        """
+        if self.fault is not None:
+            raise self.fault
+        if self.watch is None:
+            self.start(since=0, resync=True)
+        arrived = self.loop.create_future()
+        self.waiting.append(arrived)
+        return arrived
+
+    def wake(self) -> None:
+        """Let the consumer look again."""
+        if self.fault is not None:
+            self.settled.set()
+        for arrived in self.waiting:
+            if not arrived.done():
+                arrived.set_result(None)

@@ -1,0 +1,107 @@
+"""A stream that calls a listener does what its iteration does."""
+
+import asyncio
+
+import pytest
+
+from coordsvc_client import BadRequest, Closed, EventKind, LockLost, inbox
+from coordsvc_client.wire import ops
+from coordsvc_client.wire.framing import encode_frame
+from tests.unit.client.fakecluster import FakeCluster
+from tests.unit.client.virtual_loop import virtual
+
+
+async def listening(events, listener):
+    task = asyncio.ensure_future(events.each(listener))
+    await asyncio.sleep(0.1)
+    return task
+
+
+def arrive(cluster, client, *paths):
+    """Hand the client's only watch an event for each path, in one frame and at once."""
+    (pipe,) = (pipe for pipe in cluster.pipes if pipe.session == client.session)
+    (watch,) = pipe.watches
+    messages = []
+    for path in paths:
+        cluster.revision += 1
+        messages.append([ops.EVENT, watch, ops.CREATED, path, cluster.revision, None, None])
+    pipe.protocol.data_received(encode_frame(messages))
+
+
+@virtual
+async def test_what_has_waited_comes_first_and_later_events_at_once():
+    cluster, heard = FakeCluster(), []
+    async with await cluster.connect() as c:
+        async with c.watch("/", recursive=True) as events:
+            arrive(cluster, c, "/a", "/b")
+            task = await listening(events, lambda event: heard.append(event.path))
+            arrive(cluster, c, "/c")
+            assert heard == ["/a", "/b", "/c"]
+        assert await task is None
+
+
+@virtual
+async def test_an_error_of_the_listener_is_the_callers_and_no_later_event_is_lost():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        task = await listening(events, lambda event: {"/a": 1}[event.path])
+        arrive(cluster, c, "/a", "/b", "/c")
+        with pytest.raises(KeyError, match="/b"):
+            await task
+        assert (events.pending(), (await anext(events)).path) == (1, "/c")
+
+
+@virtual
+async def test_who_is_cancelled_hears_no_more_from_that_moment():
+    cluster, heard = FakeCluster(), []
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        task = await listening(events, heard.append)
+        task.cancel()
+        arrive(cluster, c, "/a")
+        await asyncio.wait({task})
+        assert (heard, (await anext(events)).path) == ([], "/a")
+
+
+@virtual
+async def test_the_holder_of_a_lock_hears_nothing_when_it_wakes_after_its_lease():
+    cluster, heard = FakeCluster(), []
+    loop = asyncio.get_running_loop()
+
+    def wake_late():
+        loop.jumping.now += 60
+        arrive(cluster, c, "/a")
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        loop.call_later(1, wake_late)
+        with pytest.raises(LockLost):
+            async with c.lock("/lock"):
+                await events.each(heard.append)
+        assert (heard, events.pending()) == ([], 1)
+
+
+@virtual
+async def test_a_stream_that_had_overflowed_goes_on_with_a_resync():
+    cluster, heard = FakeCluster(), []
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        arrive(cluster, c, *["/a"] * (inbox.QUEUE_MAX + 1))
+        await listening(events, lambda event: heard.append(event.kind))
+        assert heard == [EventKind.CREATED] * inbox.QUEUE_MAX + [EventKind.RESYNC]
+
+
+@virtual
+async def test_the_end_of_the_client_is_raised():
+    async with await FakeCluster().connect() as c:
+        events = c.watch("/")
+        task = await listening(events, print)
+    with pytest.raises(Closed):
+        await task
+
+
+@virtual
+async def test_a_listener_that_would_miss_events_is_refused():
+    async with await FakeCluster().connect() as c, c.watch("/") as events:
+        with pytest.raises(BadRequest, match="async for"):
+            await events.each(asyncio.sleep)
+        await listening(events, print)
+        with pytest.raises(BadRequest, match="one listener"):
+            await events.each(print)
