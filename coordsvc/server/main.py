@@ -12,7 +12,7 @@ from typing import Final
 
 from coordsvc.base.errors import DiskFull, Fatal
 from coordsvc.base.ports import Logger
-from coordsvc.server import allocator, descriptors, logs
+from coordsvc.server import allocator, descriptors, logs, tls
 from coordsvc.server.config import Settings
 from coordsvc.server.notify import READY, STOPPING, notify
 from coordsvc.server.overview import Overview
@@ -103,6 +103,8 @@ def run(settings: Settings, warnings: Sequence[str] = ()) -> int:
         log.warning("settings", notice=warning)
     allocator.give_back_what_is_freed()
     descriptors.raise_limit()
+    if not settings.http_tls:
+        tls.do_without_system_authorities()
     with asyncio.Runner(loop_factory=_loop_factory()) as runner:
         try:
             return runner.run(serve(settings, log))

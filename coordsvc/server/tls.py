@@ -129,6 +129,15 @@ def http_contexts(
     return MemberContexts(accepts, dials)
 
 
+def do_without_system_authorities() -> None:
+    """Have OpenSSL read no file of the authorities that this machine trusts; before any thread.
+
+    Only `http_contexts` needs them. To import aiohttp reads them twice, which takes each start
+    0.1 s of CPU and the process 2 MB for good.
+    """
+    os.environ["SSL_CERT_FILE"] = os.devnull
+
+
 def _load(
     context: ssl.SSLContext, certificate: Path, key: Path, authorities: Path | None, password: str
 ) -> None:

@@ -4,6 +4,8 @@ import asyncio
 import os
 import signal
 import socket
+import ssl
+from dataclasses import replace
 
 import pytest
 
@@ -11,6 +13,7 @@ from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull, SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.server import main
 from coordsvc.server.config import resolve
+from tests.certificates import authority
 
 
 def settings_in(folder):
@@ -92,4 +95,17 @@ def test_damage_and_lack_of_room_are_one_line_and_a_code(settings, monkeypatch, 
         raise error
 
     monkeypatch.setattr(main, "serve", damaged)
+    monkeypatch.setenv("SSL_CERT_FILE", "")  # to have it put back
     assert main.run(settings) == main.EXIT_FATAL
+
+
+@pytest.mark.parametrize("http_tls", [False, True])
+def test_the_authorities_of_the_system_are_read_only_for_http_over_tls(
+    settings, monkeypatch, tmp_path, http_tls
+):
+    async def trusted(_settings, _log):
+        return len(ssl.create_default_context().get_ca_certs())
+
+    monkeypatch.setenv("SSL_CERT_FILE", str(authority(tmp_path).certificate))
+    monkeypatch.setattr(main, "serve", trusted)
+    assert main.run(replace(settings, http_tls=http_tls)) == int(http_tls)
