@@ -15,6 +15,7 @@ import pytest
 
 from coordsvc.testing.ports import free_ports
 from coordsvc_client import connect
+from tests.chaos.load import status
 
 pytestmark = pytest.mark.integration
 
@@ -67,7 +68,7 @@ def ctl(shared_cluster):
     return Ctl([plan.client_address for plan in plans], [plan.http_address for plan in plans])
 
 
-def until(condition, seconds=10.0):
+def until(condition, seconds=30.0):
     """Wait until `condition()` is true; return it."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -227,12 +228,16 @@ def test_the_end_of_a_session_takes_its_lock(ctl):
         holder.communicate()
 
 
-def test_a_watch_prints_each_change_and_runs_a_command_for_each(ctl):
+def test_a_watch_prints_each_change_and_runs_a_command_for_each(ctl, shared_cluster):
+    def watches():
+        return sum(status(plan.client_address).get("watches", 0) for plan in shared_cluster.plans)
+
+    until(lambda: watches() == 0)
     ctl("put", "/watched", "0")
     printing = ctl.start("watch", "-r", "/watched", "-o", "json")
     running = ctl.start("watch", "/watched", "--", "sh", "-c", "echo $COORDSVC_EVENT $(cat)")
     try:
-        time.sleep(1.0)
+        until(lambda: watches() == 2)
         ctl("put", "/watched", "1")
         ctl("put", "/watched/below", "2")
         ctl("rm", "-r", "/watched")

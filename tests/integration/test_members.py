@@ -74,7 +74,9 @@ class Writers:
             asyncio.create_task(self._write(client, f"w{i}"))
             for i, client in enumerate(self.clients)
         ]
-        await asyncio.sleep(0.3)
+        async with asyncio.timeout(30):
+            while len(self.acknowledged) < self.count:
+                await asyncio.sleep(0.01)
         return self
 
     async def _write(self, client, name):

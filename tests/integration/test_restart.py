@@ -59,6 +59,9 @@ async def test_what_was_acknowledged_outlives_the_death_of_all_nodes_at_once(clu
     await clients[0].create("/durable")
     writers = [asyncio.create_task(write(c, f"w{i}")) for i, c in enumerate(clients)]
     await asyncio.sleep(1.0)
+    async with asyncio.timeout(30):
+        while len(acknowledged) < len(clients) or min(acknowledged.values()) <= 10:
+            await asyncio.sleep(0.01)
     for node in cluster.nodes.values():
         node._process.kill()
     promised = dict(acknowledged)

@@ -132,7 +132,7 @@ def test_a_server_that_cannot_serve_says_why(server):
     server.goodbye = [codes.NO_QUORUM, "no quorum here"]
     why = pytest.raises(Unreachable, match=f"{server.endpoint}: no quorum here")
     with Connection([server.endpoint]) as connection, why:
-        connection.open(timeout_s=0.05)
+        connection.open(timeout_s=1)
 
 
 def test_another_server_is_found_and_the_request_goes_there(server, nobody):
@@ -249,7 +249,7 @@ def test_a_lock_that_does_not_become_free_in_time_is_left(server, writer):
     writer.open(timeout_s=WAIT_S)
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.WAITING, 11, 0, 1])
     with pytest.raises(CallFailed) as caught:
-        writer.acquire("/l", timeout_s=0.05)
+        writer.acquire("/l", timeout_s=1)
     assert caught.value.code == codes.LOCKED
     writer.close()
     assert server.asked(ops.RELEASE) == [["/l", 11]], "a claim left behind would block others"
@@ -285,15 +285,16 @@ def test_a_broken_lock_is_seen_in_the_next_turn(server, writer):
 
 
 def test_a_lease_that_cannot_be_renewed_ends_the_claim_before_the_servers_time(server, monkeypatch):
-    server.timeout_ms = 1_000
+    server.timeout_ms = 30_000  # its last tenth is more than a busy machine takes
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 11, 12, 0])
-    connection = Connection([server.endpoint], timeout_ms=1_000)
+    connection = Connection([server.endpoint], timeout_ms=30_000)
     claim = connection.acquire("/l", timeout_s=0)
     proved_at = connection.conversation.lease.proved_at
     server.silent = True
+    monkeypatch.setattr(blocking, "clock_ms", lambda: clock_ms() + 26_500)
     while claim.state is ClaimState.HELD:
         connection.turn(NEVER)
-    assert clock_ms() - proved_at < 1_000
+    assert blocking.clock_ms() - proved_at < 30_000
     assert connection.state is State.LOST
     monkeypatch.setattr(blocking, "FAREWELL_MS", 20)
     connection.close()

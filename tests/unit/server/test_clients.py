@@ -201,9 +201,7 @@ async def test_a_broken_invariant_stops_the_server(port):
 
 async def test_connections_are_bounded(port):
     port.connections_max = 1
-    _, first = await dial(port)
-    first.write(b"X")
-    await asyncio.sleep(0.01)
+    _, first = await begin(port)
     reader, second = await dial(port)
     with contextlib.suppress(ConnectionResetError):
         async with asyncio.timeout(5):
@@ -383,13 +381,20 @@ async def test_an_answer_that_is_there_at_once_does_not_wait_for_the_turn(port):
     writer.close()
 
 
+async def until_it_has_to_send(talk):
+    async with asyncio.timeout(5):
+        while not talk.out:
+            await asyncio.sleep(0.002)
+    await asyncio.sleep(0.05)  # in which it must not be sent
+
+
 async def test_a_driver_that_has_stopped_answers_nothing(port):
     _, writer = await begin(port)
     port.driver.stopped = True
     port.driver.schedule = lambda: None
     writer.write(b"doubtful")
-    await asyncio.sleep(0.05)
     (talk,) = EchoTalk.made
+    await until_it_has_to_send(talk)
     assert talk.out == b"doubtful"
     writer.close()
 
@@ -402,7 +407,7 @@ async def test_what_other_connections_have_to_send_waits_for_the_turn(port):
     second.hall = FakeHall()  # it answers, and is not the last in line
     port.driver.schedule = lambda: None
     two.write(b"later")
-    await asyncio.sleep(0.05)
+    await until_it_has_to_send(second)
     assert (port.hall.dirty, second.out) == ([first], b"later")
     one.close()
     two.close()

@@ -67,10 +67,10 @@ def test_waiting_ends_with_its_time(client):
 
 
 def test_a_silent_client_sends_signs_of_life():
-    with Server(FakeZooKeeper(), timeout_ms=150) as server:
+    with Server(FakeZooKeeper(), timeout_ms=1_500) as server:
         client = ZkClient([server.address])
         client.connect(1.0)
-        client.wait(0.4)
+        client.wait(3.0)
         assert server.pings >= 3
         client.end()
 
