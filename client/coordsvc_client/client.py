@@ -371,7 +371,9 @@ class TreeClient(SessionClient):
         mode = ops.WATCH_CHILDREN if children else ops.WATCH_NODE
         if recursive:
             mode = ops.WATCH_SUBTREE
-        stream = WatchStream(self.link, self.chroot, path, mode=mode, since=since, data=data)
+        stream = WatchStream(
+            self.link, self.chroot, path, mode=mode, stopping=self._stopping, since=since, data=data
+        )
         self._streams.add(stream)
         return stream
 

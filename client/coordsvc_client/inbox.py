@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from types import CoroutineType
 from typing import Final
 
 from coordsvc_client.chroot import Chroot
-from coordsvc_client.errors import CoordError, error_for
+from coordsvc_client.errors import BadRequest, CoordError, error_for
+from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
 from coordsvc_client.model import EVENT_KINDS, Event, stat_of
 from coordsvc_client.watching import Watch
@@ -27,11 +29,28 @@ class Caller:
         self.error: BaseException | None = None
 
 
+def tell(listener: Callable[[Event], object], event: Event) -> None:
+    """Call a listener.
+
+    Raises:
+        BadRequest: it has returned a coroutine, which nobody would run.
+
+    """
+    result = listener(event)
+    if isinstance(result, CoroutineType):
+        result.close()
+        raise BadRequest("nobody would await this listener: use `async for`", path=event.path)
+
+
 class Inbox:
     """What has arrived and was not yet taken; belongs to the watch, not to its consumer."""
 
-    def __init__(self, link: Link, chroot: Chroot, path: str, mode: int) -> None:
+    def __init__(
+        self, link: Link, chroot: Chroot, path: str, mode: int, stopping: list[Interruption]
+    ) -> None:
         self.link = link
+        self.stopping = stopping
+        """The client's own list of holders that it is cancelling; their tasks hear of it later."""
         self.loop = asyncio.get_running_loop()
         self.chroot = chroot
         self.path = path
@@ -84,18 +103,23 @@ class Inbox:
             return
         numbers = None if stat is None else stat_of(stat)
         event = Event(EVENT_KINDS[kind], self.chroot.outer(path), revision, numbers, data)
-        caller, link = self.caller, self.link
-        # After a pause of this process the events are heard before it is noticed that the lease
-        # is over. The holder of a lock must be cancelled first, so they go the way of its task.
-        if caller is None or caller.woken.done() or not link.conversation.lease.holds(link.clock()):
+        caller = self.caller
+        if caller is None or caller.woken.done() or self._is_cancellation_due():
             self.events.append(event)
             self.wake()
             return
         try:
-            caller.listener(event)
+            tell(caller.listener, event)
         except BaseException as error:  # noqa: BLE001 - it is the user's, and raised in its task
             caller.error = error
             self.wake()
+
+    def _is_cancellation_due(self) -> bool:
+        """Tell whether a lock's holder may be about to be cancelled: no event must overtake that.
+
+        After a pause of this process, events are heard before it is noticed that the lease is over.
+        """
+        return bool(self.stopping) or not self.link.conversation.lease.holds(self.link.clock())
 
     def fail(self, code: int, text: str) -> None:
         """Take the end of the watch from the conversation."""

@@ -17,12 +17,18 @@ def call(listener: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> No
     """
     try:
         listener(*args, **kwargs)
-    except (SystemExit, KeyboardInterrupt) as error:
-        asyncio.get_running_loop().call_soon(_raise, error)
     except BaseException as error:  # noqa: BLE001 - it is the user's, and reported as asyncio does
-        asyncio.get_running_loop().call_exception_handler(
-            {"message": f"a listener of coordsvc_client failed: {listener!r}", "exception": error}
-        )
+        report(listener, error)
+
+
+def report(listener: object, error: BaseException) -> None:
+    """Hand the loop what a listener has raised, where no caller can be given it."""
+    loop = asyncio.get_running_loop()
+    if isinstance(error, SystemExit | KeyboardInterrupt):
+        loop.call_soon(_raise, error)
+    else:
+        message = f"a listener of coordsvc_client failed: {listener!r}"
+        loop.call_exception_handler({"message": message, "exception": error})
 
 
 def _raise(error: BaseException) -> None:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import inspect
 import weakref
 from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
+from coordsvc_client import listeners
 from coordsvc_client.chroot import Chroot
 from coordsvc_client.errors import BadRequest, Closed
-from coordsvc_client.inbox import Caller, Inbox
+from coordsvc_client.inbox import Caller, Inbox, tell
+from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
 from coordsvc_client.model import Event
 
@@ -30,10 +31,11 @@ class WatchStream:
         path: str,
         *,
         mode: int,
+        stopping: list[Interruption],
         since: int = 0,
         data: bool = True,
     ) -> None:
-        self._inbox = Inbox(link, chroot, path, mode)
+        self._inbox = Inbox(link, chroot, path, mode, stopping)
         self._inbox.with_data = data
         self._closed = False
         self._inbox.start(since=since, resync=False)
@@ -61,26 +63,29 @@ class WatchStream:
         """Do what `async for event in self: listener(event)` does, without a task's turn for each.
 
         The listener is called as the event is read from the connection: mostly outside the
-        caller's task and its context variables, and it must not block. It is never called once
-        the caller is cancelled. What it raises is raised here, and later events wait in the stream.
+        caller's task and its context variables, and it must not block. What it raises is raised
+        here, and later events wait in the stream. As in such a loop, a cancellation takes effect
+        when no more events wait; from then on the listener is not called.
 
         Raises:
-            BadRequest: the listener is a coroutine function, or the stream has one already.
+            BadRequest: the listener has returned a coroutine, or the stream has one already.
             CoordError: the watch cannot go on.
 
         """
         inbox = self._inbox
-        if inspect.iscoroutinefunction(listener):
-            raise BadRequest("nobody would await this listener: use `async for`", path=inbox.path)
         if inbox.caller is not None:
             raise BadRequest("a stream has one listener at a time", path=inbox.path)
         while not self._closed:
             if inbox.events:
-                listener(inbox.events.popleft())
+                tell(listener, inbox.events.popleft())
                 continue
             caller = inbox.caller = Caller(listener, inbox.expect())
             try:
                 await caller.woken
+            except BaseException:
+                if caller.error is not None:  # the cancellation goes first
+                    listeners.report(listener, caller.error)
+                raise
             finally:
                 inbox.caller = None
                 inbox.waiting.remove(caller.woken)

@@ -80,6 +80,45 @@ async def test_the_holder_of_a_lock_hears_nothing_when_it_wakes_after_its_lease(
 
 
 @virtual
+async def test_nor_does_a_task_that_it_has_started_when_the_lock_is_broken():
+    cluster, heard = FakeCluster(), []
+
+    def break_it(held):
+        (pipe,) = cluster.pipes
+        request = cluster.locks["/lock"][0][1]
+        gone = [ops.LOCK_EVENT, "/lock", request, ops.GONE, 0, cluster.revision]
+        pipe.protocol.data_received(encode_frame([gone]))
+        assert held.lost
+        arrive(cluster, c, "/a")
+
+    async def hold():
+        async with c.lock("/lock") as held, asyncio.TaskGroup() as group:
+            group.create_task(events.each(heard.append))
+            asyncio.get_running_loop().call_later(1, break_it, held)
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        with pytest.raises(LockLost):
+            await hold()
+        assert (heard, events.pending()) == ([], 1)
+        await listening(events, heard.append)
+        arrive(cluster, c, "/a")
+        assert len(heard) == 2, "afterwards events come at once again"
+
+
+@virtual
+async def test_an_error_that_a_cancellation_overtakes_goes_to_the_loop():
+    cluster, reported = FakeCluster(), []
+    asyncio.get_running_loop().set_exception_handler(lambda _, said: reported.append(said))
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        task = await listening(events, lambda event: {}[event.path])
+        arrive(cluster, c, "/a")
+        task.cancel()
+        await asyncio.wait({task})
+        assert task.cancelled()
+        assert [type(said["exception"]) for said in reported] == [KeyError]
+
+
+@virtual
 async def test_a_stream_that_had_overflowed_goes_on_with_a_resync():
     cluster, heard = FakeCluster(), []
     async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
@@ -99,9 +138,13 @@ async def test_the_end_of_the_client_is_raised():
 
 @virtual
 async def test_a_listener_that_would_miss_events_is_refused():
-    async with await FakeCluster().connect() as c, c.watch("/") as events:
-        with pytest.raises(BadRequest, match="async for"):
-            await events.each(asyncio.sleep)
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/") as events:
+        for wait_s in (0, 1):  # an event that was there, and one that comes
+            asyncio.get_running_loop().call_later(wait_s, arrive, cluster, c, "/a")
+            await asyncio.sleep(0.1)
+            with pytest.raises(BadRequest, match="async for"):
+                await events.each(lambda _event: asyncio.sleep(1))
         await listening(events, print)
         with pytest.raises(BadRequest, match="one listener"):
             await events.each(print)
