@@ -106,6 +106,10 @@ class ClaimTable:
         self._asking: dict[Claim, Request] = {}
         self._early: dict[tuple[str, int], tuple[int, int]] = {}
 
+    def is_empty(self) -> bool:
+        """Tell whether there is no claim; one that went with the lease counts until released."""
+        return not self._claims
+
     def begin(self) -> None:
         """Ask after every claim: events may have been lost with the last connection."""
         for claim in self._claims.values():

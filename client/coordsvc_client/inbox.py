@@ -17,6 +17,8 @@ from coordsvc_client.watching import Watch
 
 QUEUE_MAX: Final = 10_000
 """Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
+TURNS_MAX: Final = 10
+"""Of the loop, that a cancellation is given to reach a task: one for each task group on its way."""
 
 
 class Caller:
@@ -104,7 +106,7 @@ class Inbox:
         numbers = None if stat is None else stat_of(stat)
         event = Event(EVENT_KINDS[kind], self.chroot.outer(path), revision, numbers, data)
         caller = self.caller
-        if caller is None or caller.woken.done() or self._is_cancellation_due():
+        if caller is None or caller.woken.done() or self.is_cancellation_due():
             self.events.append(event)
             self.wake()
             return
@@ -114,12 +116,25 @@ class Inbox:
             caller.error = error
             self.wake()
 
-    def _is_cancellation_due(self) -> bool:
+    def is_cancellation_due(self) -> bool:
         """Tell whether a lock's holder may be about to be cancelled: no event must overtake that.
 
         After a pause of this process, events are heard before it is noticed that the lease is over.
         """
-        return bool(self.stopping) or not self.link.conversation.lease.holds(self.link.clock())
+        return bool(self.stopping) or self._is_lease_of_locks_over()
+
+    def _is_lease_of_locks_over(self) -> bool:
+        talk = self.link.conversation
+        return not (talk.claims.is_empty() or talk.lease.holds(self.link.clock()))
+
+    async def let_cancellation_pass(self) -> None:
+        """Wait until a cancellation that is due would have reached this task."""
+        if self._is_lease_of_locks_over():
+            self.link.conversation.claims.lose_lease()  # the timer for that may be late
+        for _ in range(TURNS_MAX):
+            if not self.stopping:
+                return
+            await asyncio.sleep(0)
 
     def fail(self, code: int, text: str) -> None:
         """Take the end of the watch from the conversation."""

@@ -49,7 +49,11 @@ class WatchStream:
     async def __anext__(self) -> Event:
         """Return the next event; wait for it as long as it takes."""
         inbox = self._inbox
-        while not inbox.events:
+        while True:
+            if inbox.events and inbox.is_cancellation_due():
+                await inbox.let_cancellation_pass()
+            if inbox.events:
+                return inbox.events.popleft()
             if self._closed:
                 raise StopAsyncIteration
             arrived = inbox.expect()
@@ -57,7 +61,6 @@ class WatchStream:
                 await arrived
             finally:
                 inbox.waiting.remove(arrived)
-        return inbox.events.popleft()
 
     async def each(self, listener: Callable[[Event], object]) -> None:
         """Do what `async for event in self: listener(event)` does, without a task's turn for each.
@@ -65,7 +68,8 @@ class WatchStream:
         The listener is called as the event is read from the connection: mostly outside the
         caller's task and its context variables, and it must not block. What it raises is raised
         here, and later events wait in the stream. As in such a loop, a cancellation takes effect
-        when no more events wait; from then on the listener is not called.
+        when no more events wait, that for a lock whose lease is over before the next event; from
+        then on the listener is not called.
 
         Raises:
             BadRequest: the listener has returned a coroutine, or the stream has one already.
@@ -77,7 +81,7 @@ class WatchStream:
             raise BadRequest("a stream has one listener at a time", path=inbox.path)
         while not self._closed:
             if inbox.events:
-                tell(listener, inbox.events.popleft())
+                await self._tell_next(listener)
                 continue
             caller = inbox.caller = Caller(listener, inbox.expect())
             try:
@@ -91,6 +95,13 @@ class WatchStream:
                 inbox.waiting.remove(caller.woken)
             if caller.error is not None:
                 raise caller.error
+
+    async def _tell_next(self, listener: Callable[[Event], object]) -> None:
+        inbox = self._inbox
+        if inbox.is_cancellation_due():
+            await inbox.let_cancellation_pass()
+        if inbox.events:  # unless it was closed meanwhile
+            tell(listener, inbox.events.popleft())
 
     def pending(self) -> int:
         """Return how many events are here already."""

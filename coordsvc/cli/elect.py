@@ -143,11 +143,12 @@ def _look(connection: Connection, options: Shared, path: str) -> tuple[Term | No
 
 
 def _term_of(node: object, lock: object) -> Term | None:
-    """Return the term of who wrote the node, if his session still holds the lock."""
+    """Return the term of who wrote the node, if that term still lasts."""
     data, numbers = answers.array(node)[:2]
-    owner = answers.session_name(answers.stat(numbers)["owner"])
+    stat = answers.stat(numbers)
+    owner = answers.session_name(stat["owner"])
     for holder in answers.lock(lock).holders:
-        if holder["session"] == owner:
+        if holder["session"] == owner and answers.number(holder["token"]) < stat["czxid"]:
             return Term(answers.data(data), holder["token"], holder["session"], holder["since"])
     return None
 

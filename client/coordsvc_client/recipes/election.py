@@ -83,6 +83,7 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
                 await client.delete(node, guard=held)
         else:  # the token of a broken lock takes nothing back, and observers wait for that
             held.at_end(partial(take_back_unchanged, client, said))
+            held.check()  # an outage may have outlasted the lease, though not the session
             return
 
 
@@ -99,7 +100,8 @@ class Election:
 
         Raises:
             LockNotAcquired: on entering, if not elected within `wait`.
-            LockLost: on leaving, if the leadership was lost; the body was cancelled.
+            LockLost: on leaving, if the leadership was lost; the body was cancelled. On entering,
+                if it was lost before it was announced.
 
         """
         return Campaign(self._client, self.path, self._value, wait)
@@ -111,6 +113,7 @@ class Election:
 
         Raises:
             LockNotAcquired: not within `wait`.
+            LockLost: the leadership was lost before it was announced.
 
         """
         held = await acquire(self._client, self.path, wait=wait, note=_note_of(self._value))
@@ -152,12 +155,12 @@ class Election:
                 await asyncio.sleep(PAUSE_S)
 
     async def _leader_of(self, node: Node) -> Leader | None:
-        """Return the leader that wrote the node, if its session still holds the lock."""
+        """Return the leader that wrote the node, if the term in which it did still lasts."""
         try:
             lock = await self._client.lock_info(self.path)
         except NoNode:  # the leader has gone meanwhile, and the election behind it
             return None
         for claim in lock.holders:
-            if claim.session == node.owner:
+            if claim.session == node.owner and claim.token < node.czxid:
                 return Leader(node.data, claim.token)
         return None

@@ -12,7 +12,17 @@ from typing import Self, TypeAlias
 from coordsvc_client.chroot import join
 from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import State
-from coordsvc_client.errors import BadRequest, CoordError, NodeExists, NoNode, Timeout, TooLarge
+from coordsvc_client.errors import (
+    BadRequest,
+    CoordError,
+    Denied,
+    DiskFull,
+    NodeExists,
+    NoNode,
+    QuotaExceeded,
+    Timeout,
+    TooLarge,
+)
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
 from coordsvc_client.recipes.parting import leave, take_back
@@ -24,6 +34,8 @@ ANSWER_S = 1e9
 PATIENCE_TENTHS = 15
 """Of the session's timeout: within it the session of one that was killed has ended."""
 PREFIX = "member-"
+REFUSALS = (Denied, DiskFull, NodeExists, QuotaExceeded, TooLarge)
+"""What keeps a member from coming back although the cluster is there."""
 
 MemberData: TypeAlias = Data | Mapping[str, object]
 """What a member tells of itself; a mapping is written as JSON."""
@@ -59,6 +71,9 @@ class Membership:
 
     A `name` that is taken is waited for, because a program that was killed has it until its session
     ends. Who still has it after one and a half session timeouts is alive: `NodeExists`.
+
+    What keeps a member from coming back is told to the loop's exception handler, and it goes on
+    trying. A node that somebody else deletes is not made again while the session lasts.
     """
 
     def __init__(
@@ -72,15 +87,17 @@ class Membership:
         self._client = client
         self._data = self._accepted = encode_member(data)
         self._name = name
+        self._is_entered = False
         self._node: Node | None = None
+        self._last_name: str | None = None
         self._session_changed = asyncio.Event()
         self._keeper: asyncio.Task[None] | None = None
 
     @property
     def name(self) -> str:
         """The name of the member's node; another one after the session was replaced."""
-        assert self._node is not None, "a membership has a name once it is entered"
-        return self._node.name
+        assert self._last_name is not None, "a membership has a name once it is entered"
+        return self._last_name
 
     async def set(self, data: MemberData) -> None:
         """Announce something else. What is too large leaves the member as it was."""
@@ -108,13 +125,15 @@ class Membership:
 
     async def __aenter__(self) -> Self:
         """Announce the member."""
+        if self._is_entered:
+            raise RuntimeError("this membership has been entered and not left; make another one")
+        self._is_entered = True
         self._client.on_state(self._state_changed)
         try:
             await self._announce()
         except BaseException:
-            self._client.forget_state(self._state_changed)
-            if self._node is not None and self._node.owner == self._client.session:
-                take_back(self._client, self._node.path)
+            if (node := self._end()) is not None:
+                take_back(self._client, node.path)
             raise
         self._keeper = asyncio.get_running_loop().create_task(self._keep(), name="coordsvc-member")
         return self
@@ -126,11 +145,17 @@ class Membership:
         traceback: TracebackType | None,
     ) -> None:
         """Take the announcement back."""
+        if (node := self._end()) is not None:
+            await leave(self._client, node.path)
+
+    def _end(self) -> Node | None:
+        """Return the node to take back, and forget it: the next of its name may be another's."""
+        self._is_entered = False
         self._client.forget_state(self._state_changed)
         if self._keeper is not None:
             self._keeper.cancel()  # what it is about to create it takes back itself
-        if self._node is not None and self._node.owner == self._client.session:
-            await leave(self._client, self._node.path)
+        node, self._node = self._node, None
+        return node if node is not None and node.owner == self._client.session else None
 
     def _state_changed(self, state: State) -> None:
         node = self._node
@@ -155,7 +180,7 @@ class Membership:
                 self._give_up(data)
                 raise
             else:
-                self._accepted = data
+                self._accepted, self._last_name = data, self._node.name
                 if self._data is not data:  # `set` was called meanwhile
                     await self.set(self._data)
                 return
@@ -221,20 +246,31 @@ class Membership:
             raise NodeExists("this name has a member that is alive", path=path)
 
     async def _keep(self) -> None:
+        told: type[CoordError] | None = None
         while True:
             await self._session_changed.wait()
             self._session_changed.clear()
-            if self._node is not None and self._node.owner == self._client.session:
-                continue  # the connection changed once more while it came back
             try:
-                await self._announce()
+                if self._node is None or self._node.owner != self._client.session:
+                    await self._announce()
+                elif self._data is not self._accepted:  # an outage came between the two
+                    await self.set(self._data)
             except CoordError as error:
-                if isinstance(error, TooLarge):  # it was set while away: no caller has heard
-                    asyncio.get_running_loop().call_exception_handler(
-                        {"message": "a member keeps its earlier data", "exception": error}
-                    )
+                if isinstance(error, REFUSALS) and type(error) is not told:
+                    told = type(error)
+                    _report(error)
                 await asyncio.sleep(PAUSE_S)
                 self._session_changed.set()
+            else:
+                told = None
+
+
+def _report(error: CoordError) -> None:
+    """Tell of a refusal that no caller has heard."""
+    what = "keeps its earlier data" if isinstance(error, TooLarge) else "cannot come back yet"
+    asyncio.get_running_loop().call_exception_handler(
+        {"message": f"a member {what}", "exception": error}
+    )
 
 
 def _may_go(holder: Stat | None, present: Stat | None, session: int) -> bool:

@@ -18,7 +18,8 @@ def _wins(server):
 
 
 def stat_of(owner):
-    return [*STAT[:8], owner, *STAT[9:]]
+    """Return that of a node which was made at revision 20."""
+    return [20, *STAT[1:8], owner, *STAT[9:]]
 
 
 def lock_of(session, token):
@@ -111,6 +112,11 @@ def test_who_wrote_the_node_but_lost_the_lock_does_not_lead(ctl, server):
     Terms(server, (b"old", 255, 256, 15), (b"new", 256, 256, 15))
     lines = ctl("elect", "web", "--observe").stdout.splitlines()
     assert lines == ["nobody leads", "new  token 15"]
+
+
+def test_nor_does_he_in_a_later_term_before_he_has_written_it_anew(ctl, server):
+    Terms(server, (b"old", 255, 255, 21))
+    assert ctl("elect", "web", "--observe").stdout.splitlines() == ["nobody leads"]
 
 
 def test_either_a_command_or_observe(ctl):

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc_client import BadRequest, Closed, EventKind, LockLost, inbox
+from coordsvc_client import BadRequest, Closed, EventKind, LockLost, WatchStream, inbox
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.client.fakecluster import FakeCluster
@@ -103,6 +103,95 @@ async def test_nor_does_a_task_that_it_has_started_when_the_lock_is_broken():
         await listening(events, heard.append)
         arrive(cluster, c, "/a")
         assert len(heard) == 2, "afterwards events come at once again"
+
+
+async def iterate(events, listener):
+    async for event in events:
+        listener(event)
+
+
+BOTH_WAYS = pytest.mark.parametrize("consume", [WatchStream.each, iterate])
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize("depth", [1, 3])
+@virtual
+async def test_nor_one_that_wakes_with_it_before_the_cancellation_is_passed_on(consume, depth):
+    cluster, heard = FakeCluster(), []
+    loop = asyncio.get_running_loop()
+
+    def wake_late():
+        loop.jumping.now += 60
+        arrive(cluster, c, "/a")
+
+    async def start(depth):
+        async with asyncio.TaskGroup() as group:
+            group.create_task(start(depth - 1) if depth > 1 else consume(events, heard.append))
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        loop.call_later(1.2, wake_late)
+        with pytest.raises(LockLost):
+            async with c.lock("/lock"):
+                await start(depth)
+        assert (heard, events.pending()) == ([], 1)
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize("backlog", [False, True])
+@virtual
+async def test_a_holder_that_is_too_slow_is_cancelled_before_its_next_event(consume, backlog):
+    cluster, lost = FakeCluster(), []
+    loop = asyncio.get_running_loop()
+
+    def slowly(_event):
+        lost.append(held.lost)
+        loop.jumping.now += 60
+
+    async def hold():
+        if backlog:
+            arrive(cluster, c, "/a", "/a", "/a")
+        else:
+            loop.call_later(1.2, arrive, cluster, c, "/a", "/a", "/a")
+        await consume(events, slowly)
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        with pytest.raises(LockLost):
+            async with c.lock("/lock") as held:
+                await hold()
+        assert (lost, events.pending()) == ([False], 2)
+
+
+@BOTH_WAYS
+@virtual
+async def test_who_holds_no_lock_hears_on_while_another_task_cleans_up(consume):
+    cluster, heard = FakeCluster(), []
+
+    async def hold():
+        async with c.lock("/lock"):
+            try:
+                await c.break_lock("/lock", note="")
+                await asyncio.sleep(60)
+            finally:
+                await asyncio.sleep(3)
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        holding, _hearing = map(asyncio.ensure_future, (hold(), consume(events, heard.append)))
+        await asyncio.sleep(1)
+        arrive(cluster, c, "/a", "/a")
+        await asyncio.sleep(0.1)
+        assert (len(heard), holding.done()) == (2, False)
+        with pytest.raises(LockLost):
+            await holding
+
+
+@virtual
+async def test_nothing_is_held_back_from_a_client_without_locks_whose_lease_is_over():
+    cluster, heard = FakeCluster(), []
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        await listening(events, heard.append)
+        asyncio.get_running_loop().jumping.now += 60
+        arrive(cluster, c, "/a")
+        assert len(heard) == 1
 
 
 @virtual

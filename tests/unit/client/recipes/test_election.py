@@ -186,3 +186,39 @@ async def test_observers_hear_that_nobody_leads_when_the_lock_was_broken(resigns
                 await b.break_lock("/e", note="")
             async with asyncio.timeout(60):
                 assert await anext(leaders) is None
+
+
+@virtual
+async def test_who_has_lost_it_before_it_was_announced_has_not_won():
+    cluster = FakeCluster()
+
+    def fail_for_longer_than_the_lease(_pipe, request):
+        if request[0] != ops.CREATE or "/e/leader" not in request:
+            return False
+        cluster.intercept = None
+        cluster.down.add("n1")
+        cluster.drop()
+        asyncio.get_running_loop().call_later(3, cluster.down.clear)
+        return True
+
+    async with await cluster.connect(timeout_ms=2_000, timeout=10) as c:
+        cluster.intercept = fail_for_longer_than_the_lease
+        with pytest.raises(LockLost):
+            await c.election("/e").win()
+        await asyncio.sleep(1)
+        assert (cluster.locks["/e"], "/e/leader" in cluster.tree) == ([], False)
+
+
+@virtual
+async def test_the_value_of_one_term_is_not_shown_with_the_token_of_the_next(monkeypatch):
+    cluster = FakeCluster()
+    async with await cluster.connect() as a, await cluster.connect() as b:
+        first, lock_info = await a.election("/e", value="first").win(), b.lock_info
+
+        async def after_another_election(path):
+            await first.release()
+            await a.election("/e", value="second").win()
+            return await lock_info(path)
+
+        monkeypatch.setattr(b, "lock_info", after_another_election)
+        assert await b.election("/e").leader() is None

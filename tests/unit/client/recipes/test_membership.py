@@ -344,3 +344,62 @@ async def test_nor_does_it_when_it_was_set_before_the_member_was_announced():
             cluster.drop()
             await asyncio.sleep(5)
             assert cluster.tree["/web/me"][0] == b"second"
+
+
+@virtual
+async def test_who_comes_again_and_is_refused_leaves_alone_who_has_the_name_now():
+    cluster = FakeCluster()
+    async with await cluster.connect() as a, await cluster.connect() as b:
+        async with a.join("/web", name="me") as me:
+            pass
+        async with b.join("/web", b"b", name="me"):
+            with pytest.raises(NodeExists):
+                await me.__aenter__()
+            await me.set(b"a")
+            await asyncio.sleep(10)
+            assert (me.name, cluster.tree["/web/me"][0]) == ("me", b"b")
+
+
+@virtual
+async def test_a_membership_is_not_entered_twice_at_a_time():
+    async with await FakeCluster().connect() as c, c.join("/web") as me:
+        with pytest.raises(RuntimeError, match="not left"):
+            await me.__aenter__()
+        assert await c.children("/web") == [me.name]
+
+
+@virtual
+async def test_what_was_set_while_coming_back_is_announced_after_an_outage():
+    cluster, loop = FakeCluster(), asyncio.get_running_loop()
+
+    def answer_and_fail(pipe, request):
+        cluster.answer(pipe, request)
+        cluster.down.add("n1")
+        loop.call_soon(cluster.drop)
+        loop.call_later(6, cluster.down.clear)
+
+    async with await cluster.connect() as c, c.join("/web", b"old", name="me") as me:
+        cluster.intercept = lambda pipe, request: (
+            request[0] == ops.CREATE and bool(loop.call_later(2, answer_and_fail, pipe, request))
+        )
+        cluster.expire(c.session)
+        cluster.drop()
+        await asyncio.sleep(1)
+        await me.set(b"new")
+        await asyncio.sleep(60)
+        assert cluster.tree["/web/me"][0] == b"new"
+
+
+@virtual
+async def test_who_finds_his_name_taken_says_so_once_and_comes_back_when_it_is_free():
+    cluster, reported = FakeCluster(), []
+    asyncio.get_running_loop().set_exception_handler(lambda _, what: reported.append(what))
+    async with await cluster.connect() as a, await cluster.connect() as b:
+        async with a.join("/web", b"a", name="me"):
+            for times in (1, 2):
+                cluster.expire(a.session)
+                async with b.join("/web", b"b", name="me"):
+                    await asyncio.sleep(100)
+                await asyncio.sleep(5)
+                assert [type(each["exception"]) for each in reported] == [NodeExists] * times
+                assert cluster.tree["/web/me"][0] == b"a"
