@@ -21,6 +21,7 @@ from prometheus_client.registry import Collector
 
 from coordsvc import __version__
 from coordsvc.base.vocabulary import codes, ops
+from coordsvc.protocols.zookeeper.numbers import OP_NAMES
 from coordsvc.server.counters import BOUNDS_S, Histogram
 from coordsvc.server.server import Server
 
@@ -68,7 +69,11 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         "Members that do not vote (yet).",
         lambda s: len(s.replica.raft.membership.learners),
     ),
-    ("wal_bytes", "What the log takes on disk.", lambda s: s.wal.bytes_on_disk),
+    (
+        "wal_bytes",
+        "What the log takes on disk, without a spare segment.",
+        lambda s: s.wal.bytes_on_disk,
+    ),
     (
         "wal_busy_seconds",
         "For how long the disk has been at the present batch.",
@@ -96,7 +101,11 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         lambda s: s.certificates.first_end_s,
     ),
     ("sessions", "Live sessions.", lambda s: len(s.replica.machine.sessions.by_id)),
-    ("watches", "Watches of this node's clients.", lambda s: len(s.replica.watches)),
+    (
+        "watches",
+        "Watches of this node's clients.",
+        lambda s: len(s.replica.watches) + len(s.replica.watches.paths),
+    ),
     ("nodes", "Nodes of the tree.", lambda s: len(s.replica.machine.tree)),
     (
         "ephemerals",
@@ -183,10 +192,13 @@ class ServerCollector(Collector):
         )
         for op in sorted(ops.WRITES | ops.READS):
             taken.add_metric((ops.NAMES[op], "native"), float(hall.requests[op]))
+        of_zookeeper = self._server.zookeeper.requests
+        for op, name in OP_NAMES.items():
+            taken.add_metric((name, "zookeeper"), float(of_zookeeper.get(op, 0)))
         yield taken
         failed = CounterMetricFamily(
             PREFIX + "requests_failed",
-            "Requests not carried out as asked, by result code.",
+            "Requests of native clients not carried out as asked, by result code.",
             labels=("code", "proto"),
         )
         for code, count in sorted(hall.failures.items()):

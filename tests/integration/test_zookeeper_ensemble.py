@@ -152,6 +152,7 @@ def test_without_a_quorum_a_node_serves_reads_to_those_who_ask_for_them(tmp_path
         alone = cluster.plans[0]
         until(lambda: said(alone, b"isro") == "ro", "it still knows a leader")
         assert "Mode: read-only\n" in said(alone, b"srvr")
+        assert "zk_server_state\tread-only\n" in said(alone, b"mntr")
         reader = KazooClient(alone.client_address, read_only=True)
         reader.start(timeout=10)
         assert reader.get("/a")[0] == b"1"

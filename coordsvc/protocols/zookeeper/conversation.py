@@ -258,7 +258,8 @@ class ZooKeeperConversation(Client, Answering):
         xid, op = HEADER.unpack_from(frame)
         tally = self.tally
         tally.received += 1
-        tally.last_op, tally.last_xid = op, xid
+        tally.last_op = op
+        tally.last_xid = xid if xid >= 0 else tally.last_xid  # who reads `cons` takes no sign
         line = self._line
         if self._read_only and op in readonly.REFUSED:
             return self._refuse(xid, op)

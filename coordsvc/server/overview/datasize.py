@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Mapping
+from itertools import islice
 from typing import Final
 
 from coordsvc.state.machine import StateMachine
@@ -21,7 +22,10 @@ def size_of(nodes: Mapping[str, Znode]) -> int:
 
 
 class DataSize:
-    """The size of the present state: exact for small ones, else up to FRESH_S old."""
+    """The size of the present state: exact for small ones, else as it was counted last.
+
+    A count is begun by who asks, at most every FRESH_S. Until one has ended it is estimated.
+    """
 
     def __init__(self) -> None:
         self._known = 0
@@ -32,7 +36,10 @@ class DataSize:
         """Return the size; count anew in the background if it is time to."""
         nodes = machine.tree.nodes
         if len(nodes) <= AT_ONCE:
-            return size_of(nodes)
+            self._known = size_of(nodes)
+            return self._known
+        if not self._known:
+            self._known = size_of(dict(islice(nodes.items(), AT_ONCE))) * len(nodes) // AT_ONCE
         running = self._task is not None and not self._task.done()
         if not running and time.monotonic() - self._counted_at >= FRESH_S:
             self._task = asyncio.get_running_loop().create_task(self._count(nodes))

@@ -128,7 +128,7 @@ class Overview:
         server, machine = self.server(), self._replica.machine
         numbers: dict[str, int | float | str] = {
             "version": VERSION_TEXT,
-            "server_state": server.mode,
+            "server_state": "read-only" if server.read_only else server.mode,
             "avg_latency": round(server.latency.average, 4),
             "max_latency": server.latency.most,
             "min_latency": server.latency.least,

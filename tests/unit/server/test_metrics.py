@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coordsvc.base.vocabulary import codes, ops
+from coordsvc.protocols.zookeeper import numbers
 from coordsvc.raft.node import PeerView
 from coordsvc.server.counters import BOUNDS_S
 from coordsvc.server.metrics import COUNTERS, GAUGES, HISTOGRAMS, PREFIX, ServerCollector
@@ -56,8 +57,11 @@ async def test_requests_are_counted_by_operation_and_failures_by_code(node, fami
     hall.requests[ops.SET] += 3
     hall.count_failure(codes.NO_NODE)
     hall.count_failure(codes.NO_NODE)
+    node.server.zookeeper.count(numbers.CREATE)
     seen = families()
-    taken = {each.labels["op"]: each.value for each in seen[PREFIX + "requests"].samples}
-    assert (taken["set"], taken["get"]) == (3, 0)
+    samples = seen[PREFIX + "requests"].samples
+    taken = {(each.labels["proto"], each.labels["op"]): each.value for each in samples}
+    assert (taken["native", "set"], taken["native", "create"]) == (3, 0)
+    assert (taken["zookeeper", "create"], taken["zookeeper", "delete"]) == (1, 0)
     [failed] = seen[PREFIX + "requests_failed"].samples
     assert (failed.labels, failed.value) == ({"code": "no_node", "proto": "native"}, 2)

@@ -132,6 +132,12 @@ def test_a_ping_takes_its_place_and_has_its_own_xid(guest):
     assert [answer.xid for answer in guest.hear()] == [1, -2]
 
 
+def test_the_last_xid_that_operators_see_is_not_that_of_a_ping(guest):
+    guest.ask(numbers.CREATE, CREATE_A, xid=7)
+    guest.ask(numbers.PING, xid=-2)
+    assert (guest.talk.tally.last_op, guest.talk.tally.last_xid) == (numbers.PING, 7)
+
+
 def test_an_event_comes_before_the_reply_to_the_write_that_caused_it(guest):
     guest.create("/a")
     guest.get("/a", watch=True)

@@ -1,5 +1,7 @@
 import asyncio
 
+import pytest
+
 from coordsvc.server.overview import datasize
 from coordsvc.server.overview.datasize import DataSize, size_of
 from coordsvc.state.machine import StateMachine
@@ -21,9 +23,10 @@ async def test_a_small_state_is_counted_on_the_spot():
 async def test_a_large_one_is_counted_beside_the_service(monkeypatch):
     monkeypatch.setattr(datasize, "AT_ONCE", 10)
     machine, size = machine_with(95), DataSize()
-    assert size.of(machine) == 0
+    estimate = size.of(machine)
+    assert estimate == pytest.approx(size_of(machine.tree.nodes), rel=0.3)
     del machine.tree.nodes["/7"]
-    while size.of(machine) == 0:
+    while size.of(machine) == estimate:
         await asyncio.sleep(0)
     assert size.of(machine) == size_of(machine.tree.nodes)
     machine.tree.nodes["/new"] = Znode(b"", 1, 1)

@@ -10,6 +10,7 @@ from kazoo.client import KazooClient
 from coordsvc.protocols.zookeeper import ensemble
 from coordsvc.protocols.zookeeper.operators import words
 from coordsvc.server.addresses import Address
+from coordsvc.server.metrics import GAUGES
 from coordsvc.server.overview import Overview
 
 ALL = frozenset(words.WORDS)
@@ -83,6 +84,7 @@ async def test_what_clients_do_is_counted(node, client, overview):
     assert numbers["server_state"] == "standalone"
     assert numbers["ephemerals_count"] == 1
     assert numbers["watch_count"] == 2
+    assert [count(node.server) for name, _, count in GAUGES if name == "watches"] == [2]
     assert numbers["packets_received"] >= 3
     assert numbers["approximate_data_size"] > 2
     assert numbers["open_file_descriptor_count"] > 3
