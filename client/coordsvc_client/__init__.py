@@ -2,6 +2,8 @@
 
 `from coordsvc_client import connect`. Names are loaded on first use: tools and servers that need
 only the protocol in `coordsvc_client.wire` do not pay for asyncio.
+
+PYTEST_DONT_REWRITE: or pytest, for coordsvc's plugin, warns who has imported this before it.
 """
 
 from __future__ import annotations

@@ -56,7 +56,8 @@ class Cluster:
         try:
             self._local.start(fresh=False)
             wait_until_ready(self._local)
-        except BaseException:
+        except BaseException as error:
+            error.add_note(f"The logs go with the folder. They ended so:\n{self.logs()}")
             self.close()
             raise
 
@@ -79,6 +80,15 @@ class Cluster:
         """End it."""
         self.close()
 
+    def logs(self, lines: int = 20) -> str:
+        """Return the last `lines` that each node has logged."""
+        told = []
+        for node in self._local.nodes:
+            path = node.plan.log_path
+            text = path.read_text(errors="replace") if path.exists() else ""
+            told += [f"--- {node.plan.name}", *text.splitlines()[-lines:]]
+        return "\n".join(told)
+
     def leader(self) -> str:
         """Return the name of the node that leads; wait for one if there is none."""
         return leader_of(self._local.folder)
@@ -97,6 +107,8 @@ class Cluster:
 
     def resume(self, node: str) -> str:
         """Let a frozen node go on; return its name."""
+        if node == LEADER:  # that is another one by now, or none
+            raise DevError("a frozen node does not lead: resume the name that `pause` returned")
         return self._act("resume", node)
 
     def restart(self, node: str) -> str:

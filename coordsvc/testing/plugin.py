@@ -61,5 +61,7 @@ def coord_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     from coordsvc.testing.cluster import Cluster  # noqa: PLC0415
 
     mark = request.node.get_closest_marker(MARK)
+    if mark and mark.args:
+        pytest.fail(f"this mark takes names: @pytest.mark.{MARK}(nodes=5)", pytrace=False)
     with Cluster(**(mark.kwargs if mark else {})) as cluster:
         yield cluster

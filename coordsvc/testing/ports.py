@@ -20,7 +20,8 @@ STRIPE: Final = 100
 may be one that another has just picked, or that of a node which it has killed and will start again.
 """
 _SHARERS: Final = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-_SHARE: Final = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+_SHARE: Final = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % _SHARERS
+"""One that replaces a worker that has crashed is numbered beyond their count."""
 
 _chance = random.SystemRandom()  # several runs of the tests must not try the same ports in step
 
@@ -36,12 +37,17 @@ def free_block(count: int) -> int:
 
 
 def _free_blocks(count: int) -> Iterator[range]:
-    starts = [first for first in range(FIRST, BEYOND - count) if _is_ours(first, count)]
-    for first in _chance.sample(starts, len(starts)):
+    for first in _shuffled(list(range(FIRST, BEYOND - count))):
         block = range(first, first + count)
-        if all(map(_is_free, block)):
+        if _is_ours(first, count) and all(map(_is_free, block)):
             yield block
     raise OSError(f"no {count} free ports in a row between {FIRST} and {BEYOND}")
+
+
+def _shuffled(numbers: list[int]) -> Iterator[int]:
+    """Draw one by one: few are needed, and to shuffle all takes as many system calls."""
+    while numbers:
+        yield numbers.pop(_chance.randrange(len(numbers)))
 
 
 def _is_ours(first: int, count: int) -> bool:

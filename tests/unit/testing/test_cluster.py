@@ -18,6 +18,8 @@ def test_a_cluster_is_broken_and_comes_back():
         assert cluster.restart(first) == first
         assert cluster.pause() == second
         assert cluster.leader() != second
+        with pytest.raises(DevError, match="that `pause` returned"):
+            cluster.resume("leader")
         cluster.resume(second)
         assert cluster.stop("n1") == "n1"
         assert cluster.leader() in ("n2", "n3")
@@ -36,6 +38,7 @@ def test_a_session_ends_on_request_and_a_wrong_name_is_told():
 
 def test_a_node_that_does_not_start_is_told_and_leaves_nothing():
     cluster = Cluster(nodes=1, options=["--heartbeat-ms", "none"])
-    with pytest.raises(DevError, match="ended with exit code 2"):
+    with pytest.raises(DevError, match="ended with exit code 2") as raised:
         cluster.start()
+    assert "heartbeat-ms" in raised.value.__notes__[0].partition("--- n1")[2]
     assert not Path(cluster._local.folder).exists()

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -34,3 +37,9 @@ def test_the_port_of_a_node_that_is_to_run_again_is_not_free(monkeypatch):
     assert free_block(1) == plan.client_port
     with take_ports((plan,)), pytest.raises(OSError, match="no 1 free ports"):
         free_block(1)
+
+
+def test_a_worker_that_replaces_one_that_has_crashed_has_ports_too():
+    worker = {"PYTEST_XDIST_WORKER_COUNT": "2", "PYTEST_XDIST_WORKER": "gw2"}
+    program = "from coordsvc.testing.ports import free_ports; free_ports(1)"
+    subprocess.run([sys.executable, "-c", program], env=os.environ | worker, check=True)
