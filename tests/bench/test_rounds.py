@@ -13,7 +13,18 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import pytest
 
 from coordsvc_client import connect
-from tests.bench import against, calm, fanout, growth, load, machine, peers, watchers, workloads
+from tests.bench import (
+    against,
+    alone,
+    calm,
+    fanout,
+    growth,
+    load,
+    machine,
+    peers,
+    watchers,
+    workloads,
+)
 from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
 from tests.bench.driven import PeersError
@@ -153,6 +164,27 @@ def test_our_watchers_in_a_comparison_are_clients_of_the_library(
     generator = MagicMock()
     against.Ours(MagicMock(), generator, Mock(), awaited=awaited).drive(FANOUT_ROWS[0].load, 1)
     assert generator.run.call_args.kwargs["receiver"] == receiver
+
+
+def test_restarts_take_turns_in_changing_order_and_wait_for_the_others_to_calm_down(
+    monkeypatch: pytest.MonkeyPatch, clock: Clock
+) -> None:
+    def restart(pid: int) -> float:
+        assert all(end <= clock.now for _, _, end in clock.busy)
+        clock.busy.append((pid, clock.now, clock.now + 5))  # a JVM goes on compiling
+        return pid
+
+    nodes, peer = Mock(roles=lambda: {"leader": 1}), MagicMock(pids=[2])
+    peer.name = "peer"
+    ours = Mock(filled=lambda _: contextlib.nullcontext((nodes, None)))
+    ours.restart_time = lambda *_: ("first write", restart(1))
+    monkeypatch.setattr(alone, "start", ours)
+    monkeypatch.setattr(alone, "restart_s", lambda _: restart(2))
+    turns = list(alone._restarts([peer], parser().parse_args(["--rounds", "40"]), print))
+    first, second = (OURS, "restart", [1]), ("peer", "restart", [2])
+    rounds = [turns[at : at + 2] for at in range(0, 80, 2)]
+    assert all(each in ([first, second], [second, first]) for each in rounds)
+    assert 0 < rounds.count([first, second]) < 40
 
 
 def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:

@@ -1,9 +1,12 @@
-"""The shipped alerts ask for metrics that a node has."""
+"""The shipped alerts ask for metrics that a node has, and tell of a lost majority."""
 
 from __future__ import annotations
 
 import http.client
 import re
+import shutil
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -25,3 +28,12 @@ def test_every_metric_of_the_alerts_is_there(shared_cluster):
     asked = set(METRIC.findall(ALERTS.read_text()))
     assert len(asked) > 10
     assert asked <= names
+
+
+@pytest.mark.skipif(not shutil.which("promtool"), reason="needs promtool, of Prometheus")
+def test_somebody_is_woken_when_the_majority_is_lost_also_if_no_node_answers():
+    cases = Path(__file__).with_name("alerts.test.yml")
+    done = subprocess.run(
+        ["promtool", "test", "rules", cases], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
