@@ -221,7 +221,7 @@ class Conversation:
         self.watches.end()
         self.claims.end()
         self.requests.requeue()
-        self._update_state(now)
+        self.update_state(now)
 
     def data_to_send(self, now: int) -> bytes:
         """Return the bytes to send now; requests count as sent at `now`."""
@@ -254,7 +254,7 @@ class Conversation:
         if self._session_end:
             self._lose_session(self._session_end)
         self.silence.heard(now, waiting=self.requests.in_flight > 0)
-        self._update_state(now)
+        self.update_state(now)
         if self._failed is not None:
             failed, self._failed = self._failed, None
             raise failed
@@ -415,7 +415,8 @@ class Conversation:
         self.claims.lose_session()
         self.requests.fail_mutations("the session has ended")
 
-    def _update_state(self, now: int) -> None:
+    def update_state(self, now: int) -> None:
+        """Note what the lease says at `now`; if it is over, so are the locks."""
         if self.state is _CONNECTED and self.welcomed and now < self.lease.end():
             return  # nearly always
         if self.session == ops.NO_SESSION or (self.session > 0 and self.lease.holds(now)):
@@ -471,7 +472,7 @@ class Conversation:
             self._watch_over_connection(now)
         elif self._connected and now >= self._hello_at + HELLO_WAIT_MS:
             self.farewell = Farewell(codes.TIMED_OUT, "the server did not answer the greeting")
-        self._update_state(now)
+        self.update_state(now)
 
     def moved(self, now: int) -> None:
         """Note that a large request is still on its way to the server, and gets on."""

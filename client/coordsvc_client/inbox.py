@@ -9,6 +9,7 @@ from types import CoroutineType
 from typing import Final
 
 from coordsvc_client.chroot import Chroot
+from coordsvc_client.conversation import State
 from coordsvc_client.errors import BadRequest, CoordError, error_for
 from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
@@ -53,6 +54,8 @@ class Inbox:
         self.link = link
         self.stopping = stopping
         """The client's own list of holders that it is cancelling; their tasks hear of it later."""
+        self._passed: Interruption | None = None
+        """The latest of them that has had its turns: who cleans up for long holds nobody up."""
         self.loop = asyncio.get_running_loop()
         self.chroot = chroot
         self.path = path
@@ -121,20 +124,23 @@ class Inbox:
 
         After a pause of this process, events are heard before it is noticed that the lease is over.
         """
-        return bool(self.stopping) or self._is_lease_of_locks_over()
+        is_on_its_way = bool(self.stopping) and self.stopping[-1] is not self._passed
+        return is_on_its_way or self._are_locks_lost_unnoticed()
 
-    def _is_lease_of_locks_over(self) -> bool:
+    def _are_locks_lost_unnoticed(self) -> bool:
         talk = self.link.conversation
-        return not (talk.claims.is_empty() or talk.lease.holds(self.link.clock()))
+        if talk.claims.is_empty() or talk.lease.holds(self.link.clock()):
+            return False
+        return talk.state is not State.LOST
 
     async def let_cancellation_pass(self) -> None:
-        """Wait until a cancellation that is due would have reached this task."""
-        if self._is_lease_of_locks_over():
-            self.link.conversation.claims.lose_lease()  # the timer for that may be late
-        for _ in range(TURNS_MAX):
-            if not self.stopping:
-                return
-            await asyncio.sleep(0)
+        """Wait until every cancellation that is due would have reached this task."""
+        while self.is_cancellation_due():
+            self.link.conversation.update_state(self.link.clock())  # its timer may be late
+            newest = self.stopping[-1] if self.stopping else None
+            for _ in range(TURNS_MAX):
+                await asyncio.sleep(0)
+            self._passed = newest
 
     def fail(self, code: int, text: str) -> None:
         """Take the end of the watch from the conversation."""

@@ -37,7 +37,7 @@ class WatchStream:
     ) -> None:
         self._inbox = Inbox(link, chroot, path, mode, stopping)
         self._inbox.with_data = data
-        self._closed = False
+        self._closed = self._has_listener = False
         self._inbox.start(since=since, resync=False)
         self._finalizer = weakref.finalize(self, self._inbox.discard)
         self._finalizer.atexit = False
@@ -76,12 +76,22 @@ class WatchStream:
             CoordError: the watch cannot go on.
 
         """
+        if self._has_listener:
+            raise BadRequest("a stream has one listener at a time", path=self._inbox.path)
+        self._has_listener = True
+        try:
+            await self._tell_all(listener)
+        finally:
+            self._has_listener = False
+
+    async def _tell_all(self, listener: Callable[[Event], object]) -> None:
         inbox = self._inbox
-        if inbox.caller is not None:
-            raise BadRequest("a stream has one listener at a time", path=inbox.path)
         while not self._closed:
             if inbox.events:
-                await self._tell_next(listener)
+                if inbox.is_cancellation_due():
+                    await inbox.let_cancellation_pass()
+                else:
+                    tell(listener, inbox.events.popleft())
                 continue
             caller = inbox.caller = Caller(listener, inbox.expect())
             try:
@@ -95,13 +105,6 @@ class WatchStream:
                 inbox.waiting.remove(caller.woken)
             if caller.error is not None:
                 raise caller.error
-
-    async def _tell_next(self, listener: Callable[[Event], object]) -> None:
-        inbox = self._inbox
-        if inbox.is_cancellation_due():
-            await inbox.let_cancellation_pass()
-        if inbox.events:  # unless it was closed meanwhile
-            tell(listener, inbox.events.popleft())
 
     def pending(self) -> int:
         """Return how many events are here already."""

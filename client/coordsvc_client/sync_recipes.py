@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import threading
 from collections.abc import Callable, Coroutine, Iterator
@@ -17,7 +18,7 @@ from coordsvc_client.model import (
 from coordsvc_client.recipes import election as elections
 from coordsvc_client.recipes import lock as locks
 from coordsvc_client.recipes.election import Leader
-from coordsvc_client.recipes.membership import MemberData
+from coordsvc_client.recipes.membership import MemberData, Membership
 
 
 class Held:
@@ -149,6 +150,7 @@ class Joined:
     ) -> None:
         self._thread = thread
         self._membership = client.join(path, data, name=name)
+        self._entering = asyncio.Lock()  # an attempt that was interrupted may not have ended yet
 
     @property
     def name(self) -> str:
@@ -161,8 +163,12 @@ class Joined:
 
     def __enter__(self) -> Self:
         """Announce the member."""
-        self._thread.take(self._membership.__aenter__, lambda me: me.__aexit__(None, None, None))
+        self._thread.take(self._enter, lambda me: me.__aexit__(None, None, None))
         return self
+
+    async def _enter(self) -> Membership:
+        async with self._entering:
+            return await self._membership.__aenter__()
 
     def __exit__(
         self,
@@ -171,5 +177,9 @@ class Joined:
         traceback: TracebackType | None,
     ) -> None:
         """Take the announcement back."""
-        with contextlib.suppress(Closed):  # then it has gone with the session
-            self._thread.finish(self._membership.__aexit__(None, None, None))
+        try:
+            with contextlib.suppress(Closed):  # then it has gone with the session
+                self._thread.finish(self._membership.__aexit__(None, None, None))
+        except BaseException:  # an interruption may have come before it was on its way
+            self._thread.post(self._membership.__aexit__(None, None, None))
+            raise

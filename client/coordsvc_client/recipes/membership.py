@@ -73,7 +73,8 @@ class Membership:
     ends. Who still has it after one and a half session timeouts is alive: `NodeExists`.
 
     What keeps a member from coming back is told to the loop's exception handler, and it goes on
-    trying. A node that somebody else deletes is not made again while the session lasts.
+    trying. To be rid of a member, end its session: if its node is deleted, it does not notice, and
+    takes the next node of that name for its own.
     """
 
     def __init__(

@@ -1,10 +1,11 @@
 """A stream that calls a listener does what its iteration does."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
-from coordsvc_client import BadRequest, Closed, EventKind, LockLost, WatchStream, inbox
+from coordsvc_client import BadRequest, Closed, EventKind, LockLost, State, WatchStream, inbox
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.client.fakecluster import FakeCluster
@@ -177,11 +178,45 @@ async def test_who_holds_no_lock_hears_on_while_another_task_cleans_up(consume):
     async with await cluster.connect() as c, c.watch("/a") as events:
         holding, _hearing = map(asyncio.ensure_future, (hold(), consume(events, heard.append)))
         await asyncio.sleep(1)
-        arrive(cluster, c, "/a", "/a")
-        await asyncio.sleep(0.1)
-        assert (len(heard), holding.done()) == (2, False)
+        arrive(cluster, c, *["/a"] * 100)
+        for _ in range(2 * inbox.TURNS_MAX):
+            await asyncio.sleep(0)
+        assert (len(heard), holding.done()) == (100, False)
         with pytest.raises(LockLost):
             await holding
+
+
+@BOTH_WAYS
+@virtual
+async def test_who_has_his_task_cancelled_himself_hears_no_more_either(consume):
+    cluster, seen = FakeCluster(), []
+
+    def slowly(_event):
+        seen.append("event")
+        asyncio.get_running_loop().jumping.now += 60
+
+    async with await cluster.connect() as c, c.watch("/a") as events:
+        held = await c.election("/e").win()
+        arrive(cluster, c, "/a", "/a")
+        working = asyncio.ensure_future(consume(events, slowly))
+        held.on_lost(working.cancel)
+        held.on_lost(lambda: seen.append(c.state))
+        await asyncio.wait({working})
+        assert seen == ["event", State.LOST]
+
+
+@virtual
+async def test_a_cancellation_that_comes_while_another_is_let_pass_has_its_own_turns():
+    first, second, turns = Mock(), Mock(), []
+    async with await FakeCluster().connect() as c, c.watch("/a") as events:
+        box = events._inbox
+        box.stopping = [first]
+        passing = asyncio.ensure_future(box.let_cancellation_pass())
+        while not passing.done():
+            turns.append(await asyncio.sleep(0))
+            if len(turns) == inbox.TURNS_MAX:
+                box.stopping.append(second)
+        assert len(turns) > 2 * inbox.TURNS_MAX
 
 
 @virtual

@@ -1,3 +1,5 @@
+import asyncio
+import contextlib
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -169,3 +171,34 @@ def test_an_interruption_just_when_a_member_has_joined_takes_it_back(server):
         c._thread.call = call
         assert c.exists("/") is None
         assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]
+
+
+def test_so_does_one_just_before_it_leaves(server, monkeypatch):
+    server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
+    server.answers |= {ops.DELETE: (codes.OK, 1), ops.STAT: (codes.NO_NODE, None)}
+
+    def interrupted(coroutine):
+        coroutine.close()
+        raise KeyboardInterrupt
+
+    with sync.connect(server.endpoint) as c:
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt), c.join("/g"):
+            patch.setattr(c._thread, "finish", interrupted)
+        assert c.exists("/") is None
+        assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]
+
+
+def test_a_member_that_was_interrupted_may_try_again_before_that_has_had_its_effect(server):
+    server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
+    server.answers[ops.DELETE] = (codes.OK, 1)
+
+    async def twice(joined):
+        first = asyncio.ensure_future(joined._enter())
+        await asyncio.sleep(0)
+        first.cancel()
+        async with contextlib.AsyncExitStack() as leaving:
+            leaving.push_async_exit(await joined._enter())
+            return joined.name
+
+    with sync.connect(server.endpoint) as c:
+        assert c._thread.call(twice(c.join("/g"))) == "me"
