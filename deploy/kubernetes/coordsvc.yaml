@@ -7,7 +7,7 @@
 # Programs in the cluster connect to coord://coordsvc.NAMESPACE (ZooKeeper's to the same, port 2181).
 # Who reaches port 2281 or 8181 controls the cluster: the NetworkPolicy keeps both to its pods, if the
 # network of your cluster heeds such policies. docs/operations.md has TLS for all of them.
-# A fourth member is added with `coordctl members add`, not by another number of replicas alone.
+# docs/operations.md also tells how to take a backup, and to add a member: more replicas alone do not.
 apiVersion: v1
 kind: Service
 metadata:
@@ -113,7 +113,7 @@ spec:
             - name: COORDSVC_INSECURE
               value: "true"
             - name: COORDSVC_ENDPOINTS # of coordctl in the container
-              value: coordsvc
+              value: 127.0.0.1
           ports:
             - {name: client, containerPort: 2181}
             - {name: peer, containerPort: 2281}
@@ -139,6 +139,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/coordsvc}
+            - {name: tmp, mountPath: /tmp} # for a backup
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -39,3 +39,8 @@ def test_a_pod_is_told_who_and_where_it_is(node):
         "http": settings.http_address.port,
     }
     assert str(settings.advertise_client) == f"{node}.coordsvc-members.default.svc:2181"
+
+
+def test_coordctl_in_a_pod_asks_its_own_node():
+    """The service has no HTTP port, and no pod at all when the quorum is lost."""
+    assert environment("coordsvc-0")["COORDSVC_ENDPOINTS"] == "127.0.0.1"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 from collections.abc import Callable, Mapping
 from http import HTTPStatus
 from types import MappingProxyType
@@ -19,6 +21,8 @@ from coordsvc.server.server import Server
 
 APPLIED_LAG_MAX: Final = 10_000
 """A node this many decided entries behind is still loading: reads there would be old."""
+CATCH_UP_S: Final = 1.0
+"""How long a probe waits for a node that has just started; probes give up after two or three."""
 LOG_BUSY_S_MAX: Final = 10.0
 """A disk that has not taken one batch in this time is full, or as good as dead."""
 
@@ -29,6 +33,7 @@ class Health:
     def __init__(self, server: Server, local: Local) -> None:
         self._server = server
         self._local = local
+        self._has_caught_up = False
         # A check returns what is wrong, or the empty string.
         self._checks: Final[Mapping[str, Callable[[], str]]] = {
             "leader": self._leader,
@@ -53,7 +58,16 @@ class Health:
 
     async def readyz(self, request: web.Request) -> web.Response:
         """Answer whether clients should be sent here."""
+        if not self._has_caught_up and not self._leader():
+            await self._catch_up()
         return _verdict(request, self._checks, {"disk": self._disk})
+
+    async def _catch_up(self) -> None:
+        """Ask the leader how far it is: a follower's commit index ends where its own log does."""
+        with contextlib.suppress(Refused, TimeoutError):
+            async with asyncio.timeout(CATCH_UP_S):
+                await self._local.caught_up()
+                self._has_caught_up = True
 
     async def health(self, request: web.Request) -> web.Response:
         """Answer as etcd does: by a read that a majority confirms, or with ?serializable here."""
@@ -92,6 +106,8 @@ class Health:
         return "" if busy_s <= LOG_BUSY_S_MAX else f"the disk has not taken a batch for {busy_s} s"
 
     def _applied(self) -> str:
+        if not self._has_caught_up:  # or a rolling update would go on to the next node
+            return "has not caught up since its start"
         replica = self._server.replica
         behind = replica.raft.commit - replica.applied
         return "" if behind <= APPLIED_LAG_MAX else f"{behind} decided entries are to be applied"

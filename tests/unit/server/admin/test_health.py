@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
+
+from coordsvc.server.admin import health
+from coordsvc.server.local import Local
 
 
 async def text_of(node, path):
@@ -64,17 +69,29 @@ async def test_a_node_without_a_leader_is_not_ready(node, monkeypatch):
 
 
 async def test_a_node_that_is_far_behind_is_not_ready(node, monkeypatch):
+    assert await text_of(node, "/readyz") == (200, "ok\n")
     monkeypatch.setattr(type(node.server.replica.raft), "commit", 1_000_000)
     status, text = await text_of(node, "/readyz")
     assert status == 503
     assert "[-]applied" in text
 
 
+async def test_nor_one_that_has_started_and_not_yet_got_what_the_leader_has(node, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(health, "CATCH_UP_S", 0.01)
+        patch.setattr(Local, "caught_up", lambda _self: asyncio.Event().wait())
+        status, text = await text_of(node, "/readyz")
+        assert (status, "[-]applied has not caught up" in text) == (503, True)
+    assert await text_of(node, "/readyz") == (200, "ok\n")
+    monkeypatch.delattr(Local, "caught_up")
+    assert await text_of(node, "/readyz") == (200, "ok\n"), "from then on nobody is asked"
+
+
 async def test_a_replica_that_failed_is_not_alive(node):
     node.server.stopped.set_result(None)
     assert (await text_of(node, "/livez"))[0] == 503
-    status, health = await node.get("/health?serializable=true")
-    assert (status, health["health"]) == (503, "false")
+    status, told = await node.get("/health?serializable=true")
+    assert (status, told["health"]) == (503, "false")
 
 
 @pytest.mark.parametrize("query", ["", "?serializable=true"])
