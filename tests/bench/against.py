@@ -277,7 +277,8 @@ def main(options: argparse.Namespace) -> None:
     progress = Progress()
 
     def chosen(rows: Sequence[Row]) -> list[Row]:
-        return [row for row in rows if options.only in row.title]
+        named = (row for row in rows if options.only in row.title)
+        return [row for row in named if not any(text in row.title for text in options.without)]
 
     loops = [*LOOP_ROWS, *VARIANT_ROWS, *FANOUT_ROWS, *AMONG_SESSIONS_ROWS]
     services = [OURS, *(peer.name for peer in peers)]

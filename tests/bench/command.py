@@ -139,6 +139,13 @@ def parser() -> argparse.ArgumentParser:
     )
     found.add_argument("--only", default="", help="tables: only rows whose name contains this")
     found.add_argument(
+        "--without",
+        nargs="+",
+        default=[],
+        metavar="TEXT",
+        help="with --against: no rows whose name contains one of these",
+    )
+    found.add_argument(
         "--out",
         type=path_from_where_one_stands,
         help="comparisons: write OUT.json and OUT.svg",

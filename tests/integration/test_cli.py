@@ -111,6 +111,7 @@ def test_data_goes_in_and_comes_out(ctl):
     ctl("get", "/cli", code=3)
 
 
+@pytest.mark.slow
 def test_more_nodes_than_go_at_once_go_in_portions(ctl, shared_cluster):
     async def fill(client):
         for hundred in range(101):
@@ -335,6 +336,7 @@ def test_the_doctor_finds_a_real_cluster_in_health(ctl):
     assert "99 of 100 within" in syncs
 
 
+@pytest.mark.slow
 def test_a_backup_becomes_a_new_cluster(ctl, tmp_path):
     ctl("put", "/kept/deep/one", "1")
     newest = int(json.loads(ctl("stat", "/kept/deep/one", "-o", "json"))["revision"])

@@ -104,6 +104,7 @@ def test_a_backup_starts_a_new_cluster(shared_cluster, tmp_path):
         assert shown(anew, "n1", "/v1/locks")["locks"] == []
 
 
+@pytest.mark.slow
 def test_a_node_alone_says_what_it_knows_and_is_not_ready(cluster):
     leader = cluster.leader()
     alone = next(name for name in cluster.nodes if name != leader)

@@ -54,6 +54,7 @@ class Writer:
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_a_cluster_elects_writes_outlives_its_leader_and_takes_new_certificates(tmp_path):
     ca, other = authority(tmp_path), authority(tmp_path, "other")
     pair = signed(tmp_path, ca, "member", "/CN=member")

@@ -87,6 +87,7 @@ async def test_what_was_acknowledged_outlives_the_death_of_all_nodes_at_once(clu
     assert min(promised.values()) > 10
 
 
+@pytest.mark.slow
 async def test_a_node_that_was_away_for_long_is_given_a_snapshot(tmp_path):
     with Cluster(tmp_path / "nodes", options=FEW) as cluster:
         addresses = addresses_of(cluster)

@@ -166,6 +166,7 @@ def test_a_folder_that_holds_something_else_is_left_alone(starter):
     assert {each.name for each in starter.folder.iterdir()} <= {"thesis.tex", "LOCK"}
 
 
+@pytest.mark.slow
 def test_a_flipped_byte_in_a_closed_log_stops_the_start_and_names_the_place(tmp_path):
     with Cluster(tmp_path / "nodes") as cluster:
         leader = cluster.leader()

@@ -137,6 +137,7 @@ def test_a_server_joins_and_leaves_by_reconfig_and_watchers_hear_of_it(ensemble,
     assert len(lines_of(root)) == 4
 
 
+@pytest.mark.slow
 def test_without_a_quorum_a_node_serves_reads_to_those_who_ask_for_them(tmp_path):
     options = (*OPTIONS, "--zookeeper-read-only")
     with Cluster(tmp_path, options=options) as cluster:

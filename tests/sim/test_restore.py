@@ -10,7 +10,7 @@ from tests.sim.world import SECOND
 
 pytestmark = pytest.mark.sim
 
-SEEDS = [*range(1, 4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 9))]
+SEEDS = [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 9))]
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -12,14 +12,18 @@ import pytest
 from tests.sim.__main__ import known_seeds, run_seed
 from tests.sim.run import Tuning
 
-FRESH = [*range(1, 11), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(11, 31))]
+FRESH = [*range(1, 5), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(5, 31))]
 """CI runs two hundred more."""
+LONG = {100351}
+KNOWN = [
+    pytest.param(seed, marks=pytest.mark.slow) if seed in LONG else seed for seed in known_seeds()
+]
 ROOT = Path(__file__).parents[2]
 
 pytestmark = pytest.mark.sim
 
 
-@pytest.mark.parametrize("seed", known_seeds())
+@pytest.mark.parametrize("seed", KNOWN)
 def test_a_seed_that_found_a_bug_finds_it_no_more(seed: int) -> None:
     result = run_seed(seed)
     assert not result.exit_code, f"{result.trace[-4000:]}\n{result.why}"

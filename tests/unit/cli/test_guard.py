@@ -127,6 +127,7 @@ def test_without_proof_the_command_is_dead_before_the_lease_ends(server):
 
 
 @pytest.mark.parametrize("late_ms", [-200, 50])
+@pytest.mark.slow
 def test_who_notices_late_leaves_the_command_no_more_time_than_the_lease(
     server, monkeypatch, late_ms
 ):

@@ -113,7 +113,9 @@ class Trouble:
         self.mend = lambda: self.cluster.start(name)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, 3))]
+)
 def test_nobody_believes_in_a_session_that_has_ended(seed):
     chance = random.Random(seed)
     cluster = Cluster(seed=seed)

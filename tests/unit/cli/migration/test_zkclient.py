@@ -66,6 +66,7 @@ def test_waiting_ends_with_its_time(client):
     assert 0.05 <= time.monotonic() - began < 5
 
 
+@pytest.mark.slow
 def test_a_silent_client_sends_signs_of_life():
     with Server(FakeZooKeeper(), timeout_ms=1_500) as server:
         client = ZkClient([server.address])

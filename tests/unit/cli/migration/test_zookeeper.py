@@ -119,6 +119,7 @@ def test_following_ends_when_asked_to(trees):
     assert "in step" in result.stderr
 
 
+@pytest.mark.slow
 def test_a_long_look_at_the_source_does_not_cost_the_session_here(tmp_path, monkeypatch):
     source, target = FakeZooKeeper(), FakeZooKeeper()
     source.put("/app" + "/a" * 30)
