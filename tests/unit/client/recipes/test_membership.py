@@ -97,10 +97,7 @@ async def test_a_name_that_nobody_will_give_back_is_refused_at_once():
 async def test_who_gives_up_joining_is_no_member_afterwards():
     cluster = FakeCluster()
     async with await cluster.connect() as c:
-        cluster.intercept = lambda pipe, request: (
-            request[0] == ops.CREATE
-            and bool(asyncio.get_running_loop().call_later(3, cluster.answer, pipe, request))
-        )
+        answer_the_first_create_late(cluster, 3)
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(1), c.join("/web"):
                 pytest.fail("it was not answered yet")
@@ -113,10 +110,7 @@ async def test_who_leaves_while_coming_back_is_no_member_afterwards():
     cluster = FakeCluster()
     async with await cluster.connect() as c:
         async with c.join("/web"):
-            cluster.intercept = lambda pipe, request: (
-                request[0] == ops.CREATE
-                and bool(asyncio.get_running_loop().call_later(3, cluster.answer, pipe, request))
-            )
+            answer_the_first_create_late(cluster, 3)
             cluster.expire(c.session)
             cluster.drop()
             await asyncio.sleep(1)
@@ -124,30 +118,14 @@ async def test_who_leaves_while_coming_back_is_no_member_afterwards():
         assert [path for path in cluster.tree if path.startswith("/web/")] == []
 
 
-@virtual
-async def test_what_is_announced_while_coming_back_is_the_latest():
-    cluster = FakeCluster()
-    async with await cluster.connect() as c, c.join("/web", b"old", name="me") as me:
-        cluster.intercept = lambda pipe, request: (
-            request[0] == ops.CREATE
-            and bool(asyncio.get_running_loop().call_later(2, cluster.answer, pipe, request))
-        )
-        cluster.expire(c.session)
-        cluster.drop()
-        await asyncio.sleep(1)
-        await me.set(b"new")
-        await asyncio.sleep(10)
-        assert cluster.tree["/web/me"][0] == b"new"
-
-
-def answer_the_first_create_late(cluster, delay):
+def answer_the_first_create_late(cluster, delay, answer=None):
     asked = []
 
     def intercept(pipe, request):
         if request[0] != ops.CREATE or asked:
             return False
         asked.append(request)
-        asyncio.get_running_loop().call_later(delay, cluster.answer, pipe, request)
+        asyncio.get_running_loop().call_later(delay, answer or cluster.answer, pipe, request)
         return True
 
     cluster.intercept = intercept
@@ -368,25 +346,25 @@ async def test_a_membership_is_not_entered_twice_at_a_time():
         assert await c.children("/web") == [me.name]
 
 
+@pytest.mark.parametrize("outage", [False, True])
 @virtual
-async def test_what_was_set_while_coming_back_is_announced_after_an_outage():
+async def test_what_is_announced_while_coming_back_is_the_latest(outage):
     cluster, loop = FakeCluster(), asyncio.get_running_loop()
 
-    def answer_and_fail(pipe, request):
+    def answer(pipe, request):
         cluster.answer(pipe, request)
-        cluster.down.add("n1")
-        loop.call_soon(cluster.drop)
-        loop.call_later(6, cluster.down.clear)
+        if outage:
+            cluster.down.add("n1")
+            loop.call_soon(cluster.drop)
+            loop.call_later(6, cluster.down.clear)
 
     async with await cluster.connect() as c, c.join("/web", b"old", name="me") as me:
-        cluster.intercept = lambda pipe, request: (
-            request[0] == ops.CREATE and bool(loop.call_later(2, answer_and_fail, pipe, request))
-        )
+        answer_the_first_create_late(cluster, 2, answer)
         cluster.expire(c.session)
         cluster.drop()
         await asyncio.sleep(1)
         await me.set(b"new")
-        await asyncio.sleep(60)
+        await asyncio.sleep(10)
         assert cluster.tree["/web/me"][0] == b"new"
 
 
