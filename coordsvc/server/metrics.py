@@ -21,7 +21,7 @@ from prometheus_client.registry import Collector
 
 from coordsvc import __version__
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.protocols.zookeeper.numbers import OP_NAMES
+from coordsvc.protocols.zookeeper.numbers import ERROR_NAMES, OP_NAMES
 from coordsvc.server.counters import BOUNDS_S, Histogram
 from coordsvc.server.server import Server
 
@@ -198,11 +198,13 @@ class ServerCollector(Collector):
         yield taken
         failed = CounterMetricFamily(
             PREFIX + "requests_failed",
-            "Requests of native clients not carried out as asked, by result code.",
+            "Requests not carried out as asked, by result code.",
             labels=("code", "proto"),
         )
         for code, count in sorted(hall.failures.items()):
             failed.add_metric((codes.NAMES[code], "native"), float(count))
+        for error, count in sorted(self._server.zookeeper.failures.items()):
+            failed.add_metric((ERROR_NAMES[error], "zookeeper"), float(count))
         yield failed
 
     def describe(self) -> Iterable[Metric]:

@@ -93,9 +93,9 @@ class Answers:
                 return reply(numbers.XID_PING, machine.revision, b"")
             return self._answer_rarer(xid, op, frame, who)
         except JuteError:
-            return failure(xid, machine.revision, numbers.MARSHALLING_ERROR)
+            return failure(xid, machine.revision, self._hall.counted(numbers.MARSHALLING_ERROR))
         except ReadError as failed:
-            return failure(xid, machine.revision, failed.error)
+            return failure(xid, machine.revision, self._hall.counted(failed.error))
 
     def _answer_rarer(self, xid: int, op: int, frame: bytes, who: Who) -> bytes:
         machine = self._replica.machine

@@ -346,7 +346,7 @@ class ZooKeeperConversation(Client, Answering):
         line.ahead_bytes -= write.size
         line.writes -= 1
         if code:
-            self._send(failure(write.xid, applied.revision, error_of(code)))
+            self._send(failure(write.xid, applied.revision, self._hall.counted(error_of(code))))
         elif write.op == numbers.SET_DATA:
             self._send(stat_reply(write.xid, applied.revision, applied.value))
         elif write.op == numbers.CREATE:
@@ -385,12 +385,12 @@ class ZooKeeperConversation(Client, Answering):
             else:
                 assert type(head) is Later
                 line.laters -= 1
-                self._send(head.frame(self._replica.machine.revision))
+                self._send(head.frame(self._hall))
         if self._held:
             self._take_held()
 
     def _fail(self, xid: int, error: int) -> None:
-        self._send(failure(xid, self._replica.machine.revision, error))
+        self._send(failure(xid, self._replica.machine.revision, self._hall.counted(error)))
 
     def _begin_sync(self, xid: int, frame: bytes) -> None:
         """Have the replica confirm that it is up to date; reads behind it wait in line."""
@@ -407,7 +407,7 @@ class ZooKeeperConversation(Client, Answering):
     def _wait_for(self, later: Later) -> None:
         """Put an answer into line, or send it if it is decided and nothing is before it."""
         if later.decided and not self._line.waiting:
-            self._send(later.frame(self._replica.machine.revision))
+            self._send(later.frame(self._hall))
         else:
             self._line.add_later(later)
 

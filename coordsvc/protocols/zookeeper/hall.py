@@ -57,6 +57,8 @@ class ZooKeeperHall:
     """Return the text of /zookeeper/config."""
     requests: dict[int, int] = field(default_factory=dict)
     """How many were taken, by opcode."""
+    failures: dict[int, int] = field(default_factory=dict)
+    """How many were answered with an error, by its number."""
     sent: int = 0
     """How many frames were sent."""
     meter: Meter = field(default_factory=Meter)
@@ -82,6 +84,12 @@ class ZooKeeperHall:
     def count(self, op: int) -> None:
         """Count a request."""
         self.requests[op] = self.requests.get(op, 0) + 1
+
+    def counted(self, error: int) -> int:
+        """Count what a request is answered with, if it is an error; return it."""
+        if error != numbers.OK:
+            self.failures[error] = self.failures.get(error, 0) + 1
+        return error
 
 
 ERROR_OF: Final = {

@@ -26,7 +26,7 @@ class Identification:
 
     def step(self, xid: int, op: int, frame: bytes, zxid: Index) -> tuple[bytes, bool]:
         """Take an auth packet or a token of SASL; return the reply, and whether to go on."""
-        before = self.who
+        before, counted = self.who, self._hall.counted
         try:
             reader = Reader(frame, 8)
             if op == numbers.SASL:
@@ -34,11 +34,11 @@ class Identification:
             else:
                 answer = self._authenticate(xid, reader)
         except JuteError:
-            return failure(xid, zxid, numbers.MARSHALLING_ERROR), True
+            return failure(xid, zxid, counted(numbers.MARSHALLING_ERROR)), True
         except SaslError:
-            return failure(xid, zxid, numbers.AUTH_FAILED), False
+            return failure(xid, zxid, counted(numbers.AUTH_FAILED)), False
         if answer is None:
-            return failure(xid, 0, numbers.AUTH_FAILED), False
+            return failure(xid, 0, counted(numbers.AUTH_FAILED)), False
         self.bare = self.bare and self.who == before
         return answer, True
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from coordsvc.base.ids import Index
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.answers import failure, reply
+from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 
 
 class Later:
@@ -26,9 +26,10 @@ class Later:
         if body is not None:
             self._body = body
 
-    def frame(self, zxid: Index) -> bytes:
-        """Return the reply."""
+    def frame(self, hall: ZooKeeperHall) -> bytes:
+        """Return the reply, which is to be sent now."""
         assert self.decided, "it is not known yet"
+        zxid = hall.replica.machine.revision
         if self._error != numbers.OK:
-            return failure(self.xid, zxid, self._error)
+            return failure(self.xid, zxid, hall.counted(self._error))
         return reply(self.xid, zxid, self._body)

@@ -72,6 +72,12 @@ NO_WATCHER: Final = -121
 RECONFIG_DISABLED: Final = -123
 QUOTA_EXCEEDED: Final = -125
 
+ERROR_NAMES: Final = {
+    value: name.lower()
+    for name, value in sorted(globals().items())
+    if type(value) is int and value < 0 and not name.startswith(("XID_", "ERROR", "CLOSE_"))
+}
+
 # Types of events.
 NODE_CREATED: Final = 1
 NODE_DELETED: Final = 2

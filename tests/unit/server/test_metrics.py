@@ -58,10 +58,16 @@ async def test_requests_are_counted_by_operation_and_failures_by_code(node, fami
     hall.count_failure(codes.NO_NODE)
     hall.count_failure(codes.NO_NODE)
     node.server.zookeeper.count(numbers.CREATE)
+    for error in (numbers.SYSTEM_ERROR, numbers.OK, numbers.NO_AUTH, numbers.NO_AUTH):
+        node.server.zookeeper.counted(error)
     seen = families()
     samples = seen[PREFIX + "requests"].samples
     taken = {(each.labels["proto"], each.labels["op"]): each.value for each in samples}
     assert (taken["native", "set"], taken["native", "create"]) == (3, 0)
     assert (taken["zookeeper", "create"], taken["zookeeper", "delete"]) == (1, 0)
-    [failed] = seen[PREFIX + "requests_failed"].samples
-    assert (failed.labels, failed.value) == ({"code": "no_node", "proto": "native"}, 2)
+    samples = seen[PREFIX + "requests_failed"].samples
+    assert {(each.labels["proto"], each.labels["code"]): each.value for each in samples} == {
+        ("native", "no_node"): 2,
+        ("zookeeper", "no_auth"): 2,
+        ("zookeeper", "system_error"): 1,
+    }

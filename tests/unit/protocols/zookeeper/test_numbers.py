@@ -14,6 +14,16 @@ def test_operations_are_zookeepers():
     }  # fmt: skip
 
 
+def test_every_error_has_its_name_and_nothing_else_has():
+    names = numbers.ERROR_NAMES
+    assert (names[-1], names[-2], names[-125]) == (
+        "system_error",
+        "runtime_inconsistency",
+        "quota_exceeded",
+    )
+    assert names.keys().isdisjoint({numbers.OK, numbers.XID_AUTH, numbers.CLOSE_SESSION})
+
+
 def test_errors_are_zookeepers():
     assert (numbers.NO_NODE, numbers.NO_AUTH, numbers.BAD_VERSION) == (-101, -102, -103)
     assert (numbers.NODE_EXISTS, numbers.NOT_EMPTY, numbers.INVALID_ACL) == (-110, -111, -114)
