@@ -6,7 +6,6 @@ import os
 import random
 import secrets
 from collections.abc import AsyncIterator, Generator, Sequence
-from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -21,7 +20,7 @@ from coordsvc_client.recipes.lock import Lock
 from coordsvc_client.recipes.membership import Member, MemberData, Membership, members
 from coordsvc_client.secure import context_of
 from coordsvc_client.silence import SILENCE_MS
-from coordsvc_client.tcp import dial_tcp
+from coordsvc_client.tcp import over_tcp
 
 PASSWORD_BYTES = 16
 
@@ -139,7 +138,7 @@ class Connecting:
         link = Link(
             conversation,
             endpoints,
-            dial=partial(dial_tcp, tls=self._tls),
+            dial=over_tcp(self._tls),
             prefer_leader=self._prefer_leader,
             connect_s_max=CONNECT_S if self._tls is None else SECURE_CONNECT_S_MAX,
         )

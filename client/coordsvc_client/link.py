@@ -18,7 +18,7 @@ from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call
 from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
-from coordsvc_client.tcp import Dial, dial_tcp
+from coordsvc_client.tcp import Dial
 from coordsvc_client.upload import FEW, Upload
 from coordsvc_client.wire import ops
 
@@ -159,7 +159,7 @@ class Link:
         endpoints: Endpoints,
         *,
         clock: Callable[[], int] = clock_ms,
-        dial: Dial = dial_tcp,
+        dial: Dial,
         prefer_leader: bool = True,
         connect_s_max: float = CONNECT_S,
     ) -> None:

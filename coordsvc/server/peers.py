@@ -24,6 +24,7 @@ from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.peer_tls import PeerTls
 from coordsvc.server.tls import SHUTDOWN_S, taken_from
+from coordsvc_client.resolver import Resolver
 
 DIAL_PAUSE_S_MIN: Final = 0.02
 DIAL_PAUSE_S_MAX: Final = 1.0
@@ -63,6 +64,7 @@ class PeerLinks:
         self.tls = tls
         self.links: dict[NodeId, PeerSocket] = {}
         self._server: asyncio.Server | None = None
+        self._resolver = Resolver()
         self._dialling: dict[NodeId, asyncio.Task[None]] = {}
         self.strangers: dict[PeerSocket, None] = {}
         """Those who have called and not yet said who they are, the oldest first."""
@@ -195,12 +197,11 @@ class PeerLinks:
         tls = None if self.tls is None else self.tls.context_for(peer)
         try:
             async with asyncio.timeout(DIAL_TIMEOUT_S):
-                found = await loop.getaddrinfo(place.host, place.port, type=socket.SOCK_STREAM)
-                address = found[turn % len(found)][4]
+                found = await self._resolver.addresses(place.host)
                 _transport, link = await loop.create_connection(
                     lambda: PeerSocket(self, peer),
-                    str(address[0]),
-                    int(address[1]),
+                    found[turn % len(found)],
+                    place.port,
                     ssl=tls,
                     server_hostname=None if tls is None else place.host,
                     ssl_shutdown_timeout=None if tls is None else SHUTDOWN_S,

@@ -9,7 +9,9 @@ from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import Heartbeat
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.server import peers as module
+from coordsvc.server.addresses import Address
 from coordsvc.testing.ports import free_ports
+from tests.name_server import NameServer
 from tests.unit.server.ends import End, Listening, Stranger, finish
 
 
@@ -39,25 +41,41 @@ async def test_the_smaller_name_dials_and_messages_go_both_ways_in_order(pair):
     assert a.told == [("made", "b"), ("b", Heartbeat(4, 0, 0))]
 
 
-@pytest.mark.parametrize("first", ["127.0.0.1", UnicodeError("no name of a host")])
+async def calling_by_name(ports):
+    """Start a, who knows b as b.test, and b, who calls nobody."""
+    a, b = End("a", ports), End("b", ports)
+    a.book.places["b"] = [Address("b.test", b.port)]
+    b.book.places["a"] = []
+    await b.start()
+    await a.start()
+    return a, b
+
+
+@pytest.mark.parametrize("first", [["::1", "127.0.0.1"], UnicodeError("no name of a host")])
 async def test_all_addresses_of_a_name_are_tried(ports, monkeypatch, first):
     """As one that has an IPv6 address too, where the member listens for IPv4 only."""
-    (closed,) = free_ports(1)
-    loop = asyncio.get_running_loop()
-    asked = []
+    with NameServer(monkeypatch, {"b.test": first}) as names:
+        a, b = await calling_by_name(ports)
+        await a.until(lambda: len(names.asked) > 1)
+        names.answers["b.test"] = ["::1", "127.0.0.1"]
+        await a.until(lambda: a.told)
+        await finish(a, b)
 
-    async def getaddrinfo(_host, port, **_options):
-        asked.append(port)
-        if isinstance(first, Exception) and len(asked) == 1:
-            raise first
-        return [(2, 1, 6, "", ("127.0.0.1", closed)), (2, 1, 6, "", ("127.0.0.1", port))]
 
-    monkeypatch.setattr(loop, "getaddrinfo", getaddrinfo, raising=False)
-    ends = End("a", ports), End("b", ports)
-    for end in reversed(ends):
-        await end.start()
-    await ends[0].until(lambda: ends[0].told)
-    await finish(*ends)
+async def test_members_meet_although_each_lookup_takes_longer_than_an_attempt(ports, monkeypatch):
+    """As where the first name server is down."""
+    monkeypatch.setattr(module, "DIAL_TIMEOUT_S", 0.5)
+    with NameServer(monkeypatch, {"b.test": ["127.0.0.1"]}) as names:
+        names.hold("b.test")
+        a, b = await calling_by_name(ports)
+        await asyncio.sleep(0.505)  # into the pause after the first attempt
+        await names.answer_one("b.test")
+        await a.until(lambda: a.told)
+        await b.until(lambda: b.told)
+        b.links.links["a"].close()
+        await a.until(lambda: len(a.told) == 3)
+        assert a.told == [("made", "b"), ("lost", "b"), ("made", "b")]
+        await finish(a, b)
 
 
 async def test_a_link_that_breaks_is_told_of_and_made_again(pair):
