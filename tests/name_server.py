@@ -3,6 +3,13 @@
 import asyncio
 import socket
 import threading
+from typing import NamedTuple
+
+
+class Held(NamedTuple):
+    host: str
+    thread: threading.Thread
+    go: threading.Event
 
 
 class NameServer:
@@ -11,35 +18,41 @@ class NameServer:
     def __init__(self, monkeypatch, answers):
         self.answers = answers
         self.asked = []
-        self._held = {}
-        self._waiting = []
+        self._holding = set()
+        self._held = []
         self._system = socket.getaddrinfo
         monkeypatch.setattr(socket, "getaddrinfo", self._getaddrinfo)
 
     def hold(self, host):
-        """Let each lookup of `host` wait for `answer_one`."""
-        self._held[host] = threading.Event()
+        """Let each lookup of `host` wait for `answer_first`."""
+        self._holding.add(host)
 
-    async def answer_one(self, host):
-        """Answer who has asked for `host`, once somebody has; who asks later waits again."""
+    def hold_no_more(self, host):
+        """Answer new lookups of `host`; those that wait go on waiting."""
+        self._holding.remove(host)
+
+    async def until_held(self, host):
+        """Return the oldest lookup of `host` that waits, once there is one."""
         async with asyncio.timeout(10):
-            while not (threads := [thread for name, thread in self._waiting if name == host]):
+            while not (held := [e for e in self._held if e.host == host and not e.go.is_set()]):
                 await asyncio.sleep(0.002)
-            self._waiting = [each for each in self._waiting if each[0] != host]
-            held = self._held[host]
-            self.hold(host)
-            held.set()
-            while any(thread.is_alive() for thread in threads):
-                await asyncio.sleep(0.002)
-        await asyncio.sleep(0)  # for what the thread has left to the loop
+        return held[0]
+
+    async def answer_first(self, host):
+        """Answer the oldest lookup of `host` that waits, once there is one."""
+        oldest = await self.until_held(host)
+        oldest.go.set()
+        oldest.thread.join(10)
+        await asyncio.sleep(0.01)  # for what the thread has left to the loop
 
     def _getaddrinfo(self, host, port, *more, **options):
         if host not in self.answers:
             return self._system(host, port, *more, **options)
         self.asked.append(host)
-        if (held := self._held.get(host)) is not None:
-            self._waiting.append((host, threading.current_thread()))
-            held.wait()
+        if host in self._holding:
+            lookup = Held(host, threading.current_thread(), threading.Event())
+            self._held.append(lookup)
+            lookup.go.wait(60)
         answer = self.answers[host]
         if isinstance(answer, Exception):
             raise answer
@@ -49,6 +62,6 @@ class NameServer:
         return self
 
     def __exit__(self, *_):
-        held, self._held = self._held, {}
-        for event in held.values():
-            event.set()
+        self._holding.clear()
+        for each in self._held:
+            each.go.set()

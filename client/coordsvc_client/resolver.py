@@ -1,8 +1,9 @@
-"""Looking up the addresses of hosts while name servers are slow, or gone.
+"""Looking up the addresses of hosts where name servers are slow.
 
 The system waits five seconds for a name server that is down before it asks the next, which is
 longer than any attempt to connect. So a lookup outlives the attempt that began it, and its answer
-serves the next one. Links between the members of a cluster go by this too.
+serves the next one. No address is kept for longer: it may be another cluster's by then.
+Links between the members of a cluster go by this too.
 """
 
 from __future__ import annotations
@@ -12,66 +13,73 @@ import contextlib
 import ipaddress
 import socket
 import threading
+from collections import Counter
 from typing import Final, TypeAlias
 
-FRESH_S: Final = 0.25
-"""For so long a fresh answer is waited for where there is an earlier one."""
+KEPT_S: Final = 15.0
+"""For so long an answer that came too late is good: the turn of its host comes again by then."""
+LOOKUPS_MAX: Final = 8
+"""Under way for one host. Each attempt asks anew, for the last question may have been lost."""
 
-Answer: TypeAlias = tuple[str, ...] | OSError
+Addresses: TypeAlias = tuple[str, ...]
 
 
 class Resolver:
-    """Asks anew each time, and remembers the last answer for when none comes."""
+    """Asks anew each time, unless an answer has come that nobody waited for any more."""
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[str, ...]] = {}
-        self._under_way: dict[str, asyncio.Future[Answer]] = {}
+        self._late: dict[str, tuple[float, Addresses]] = {}
+        """Until when an answer is good, and the answer."""
+        self._under_way: Counter[str] = Counter()
 
-    async def addresses(self, host: str) -> tuple[str, ...]:
+    async def addresses(self, host: str) -> Addresses:
         """Return the addresses of `host`, at least one, in the system's order.
 
-        For a host that was never found it waits as long as the system does: bound it by a timeout.
+        It waits as long as the system does: bound it by a timeout.
 
         Raises:
-            OSError: there is no such host, or it was never found and nobody can tell now.
+            OSError: there is no such host, or nobody can tell now.
 
         """
         with contextlib.suppress(ValueError):
             return (str(ipaddress.ip_address(host)),)
-        lookup = self._under_way.get(host) or self._begin(host)
-        await asyncio.wait({lookup}, timeout=FRESH_S if host in self._known else None)
-        if host in self._known:
-            return self._known[host]
-        answer = lookup.result()
+        until, late = self._late.pop(host, (0.0, ()))
+        if late and asyncio.get_running_loop().time() < until:
+            return late
+        answer = await self._begin(host)
         if isinstance(answer, OSError):
             raise answer
         return answer
 
-    def _begin(self, host: str) -> asyncio.Future[Answer]:
+    def _begin(self, host: str) -> asyncio.Future[Addresses | OSError]:
         """Ask in a thread of its own: a pool would fill up, and be waited for at exit."""
+        if self._under_way[host] >= LOOKUPS_MAX:
+            raise OSError(f"no name server answers for {host}")
         loop = asyncio.get_running_loop()
+        lookup: asyncio.Future[Addresses | OSError] = loop.create_future()
+
+        def answered(answer: Addresses | OSError) -> None:
+            self._under_way[host] -= 1
+            if not lookup.cancelled():
+                self._late.pop(host, None)
+                lookup.set_result(answer)
+            elif not isinstance(answer, OSError):
+                self._late[host] = (loop.time() + KEPT_S, answer)
 
         def ask() -> None:
             answer = _look_up(host)
             with contextlib.suppress(RuntimeError):  # the loop is closed: nobody wants to know
-                loop.call_soon_threadsafe(self._answered, host, answer)
+                loop.call_soon_threadsafe(answered, answer)
 
         try:
             threading.Thread(target=ask, name="coordsvc-resolver", daemon=True).start()
         except RuntimeError as error:
             raise OSError(f"{host} cannot be looked up: {error}") from error
-        lookup = self._under_way[host] = loop.create_future()
+        self._under_way[host] += 1
         return lookup
 
-    def _answered(self, host: str, answer: Answer) -> None:
-        if not isinstance(answer, OSError):
-            self._known[host] = answer
-        elif answer.errno != socket.EAI_AGAIN:  # it is not that nobody knows: the name is gone
-            self._known.pop(host, None)
-        self._under_way.pop(host).set_result(answer)
 
-
-def _look_up(host: str) -> Answer:
+def _look_up(host: str) -> Addresses | OSError:
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except OSError as error:

@@ -16,10 +16,7 @@ Dial: TypeAlias = Callable[
 
 
 def over_tcp(tls: ssl.SSLContext | None = None) -> Dial:
-    """Return how one client opens connections, with TLS on them if there is a context.
-
-    Clients share no addresses: what a name once stood for may be another cluster to a new one.
-    """
+    """Return how one client opens connections, with TLS on them if there is a context."""
     resolver = Resolver()
 
     async def dial(

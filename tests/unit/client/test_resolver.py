@@ -13,7 +13,6 @@ from coordsvc_client.resolver import Resolver
 from tests.name_server import NameServer
 
 NOBODY_KNOWS = socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
-NO_SUCH_NAME = socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
 
 @pytest.fixture
@@ -30,55 +29,67 @@ async def give_up_on(resolver, host):
 
 @pytest.mark.parametrize("host", ["10.0.0.9", "::3"])
 async def test_a_number_is_not_asked_for(names, host):
+    names.answers[host] = ["10.9.9.9"]
     assert await Resolver().addresses(host) == (host,)
-    assert names.asked == []
 
 
-async def test_a_host_that_has_moved_is_found_at_once(names, monkeypatch):
-    monkeypatch.setattr(module, "FRESH_S", 30)
+async def test_no_address_outlives_its_name(names):
+    """It may be that of another cluster by now."""
     resolver = Resolver()
     assert await resolver.addresses("a.test") == ("10.0.0.1",)
     names.answers["a.test"] = ["::7", "10.0.0.7", "::7"]
     assert await resolver.addresses("a.test") == ("::7", "10.0.0.7")
+    names.answers["a.test"] = NOBODY_KNOWS
+    with pytest.raises(socket.gaierror):
+        await resolver.addresses("a.test")
 
 
-async def test_an_answer_that_comes_too_late_serves_the_next_attempt(names):
+async def answered_late(names):
+    """Return a resolver whose lookup of a.test was answered when it had been given up."""
     resolver = Resolver()
     names.hold("a.test")
     await give_up_on(resolver, "a.test")
-    await names.answer_one("a.test")
+    await names.answer_first("a.test")
+    return resolver
+
+
+async def test_an_answer_that_comes_too_late_serves_the_next_attempt_only(names):
+    resolver = await answered_late(names)
+    async with asyncio.timeout(5):
+        assert await resolver.addresses("a.test") == ("10.0.0.1",)
+    await give_up_on(resolver, "a.test")
+
+
+async def test_a_late_answer_is_not_kept_for_long(names, monkeypatch):
+    monkeypatch.setattr(module, "KEPT_S", 0)
+    await give_up_on(await answered_late(names), "a.test")
+
+
+async def test_a_late_failure_fails_no_other_attempt(names):
+    names.answers["a.test"] = NOBODY_KNOWS
+    await give_up_on(await answered_late(names), "a.test")
+
+
+async def test_a_question_that_is_lost_holds_up_no_later_one(names):
+    resolver = Resolver()
+    names.hold("a.test")
+    await give_up_on(resolver, "a.test")
+    await names.until_held("a.test")
+    names.hold_no_more("a.test")
     async with asyncio.timeout(5):
         assert await resolver.addresses("a.test") == ("10.0.0.1",)
 
 
-async def test_a_silent_name_takes_one_thread_and_holds_up_no_other(names):
+async def test_a_silent_name_takes_few_threads_and_holds_up_no_other(names):
     resolver = Resolver()
     names.hold("a.test")
-    for _ in range(10):
+    for _ in range(module.LOOKUPS_MAX):
         await give_up_on(resolver, "a.test")
-    assert await resolver.addresses("b.test") == ("10.0.0.2",)
-    assert sorted(names.asked) == ["a.test", "b.test"]
-
-
-async def test_who_gives_up_leaves_the_answer_to_the_others(names):
-    resolver = Resolver()
-    names.hold("a.test")
-    patient = asyncio.create_task(resolver.addresses("a.test"))
-    await give_up_on(resolver, "a.test")
-    await names.answer_one("a.test")
-    assert await patient == ("10.0.0.1",)
-
-
-async def test_the_last_answer_stands_until_the_name_is_said_to_be_gone(names, monkeypatch):
-    monkeypatch.setattr(module, "FRESH_S", 30)
-    resolver = Resolver()
-    await resolver.addresses("a.test")
-    names.answers["a.test"] = NOBODY_KNOWS
-    assert await resolver.addresses("a.test") == ("10.0.0.1",)
-    for error in (NO_SUCH_NAME, NOBODY_KNOWS):
-        names.answers["a.test"] = error
-        with pytest.raises(socket.gaierror, match=error.strerror):
+    with pytest.raises(OSError, match=r"no name server answers for a\.test"):
+        async with asyncio.timeout(5):
             await resolver.addresses("a.test")
+    for _ in range(module.LOOKUPS_MAX + 1):
+        assert await resolver.addresses("b.test") == ("10.0.0.2",)
 
 
 async def test_what_is_no_name_is_an_error_like_any_other():
@@ -101,7 +112,7 @@ async def test_without_a_thread_this_attempt_fails_and_not_the_next(names, monke
 def test_an_answer_after_the_end_of_the_loop_is_dropped_in_silence(names):
     names.hold("a.test")
     asyncio.run(give_up_on(Resolver(), "a.test"))
-    asyncio.run(names.answer_one("a.test"))  # pytest fails a test for what a thread raises
+    asyncio.run(names.answer_first("a.test"))  # pytest fails a test for what a thread raises
 
 
 def test_a_program_ends_while_a_lookup_hangs():

@@ -35,22 +35,15 @@ async def test_a_name_is_reached_although_one_of_its_addresses_is_silent(monkeyp
         await dial(asyncio.Protocol, "::3", 7)
 
 
-async def test_a_client_comes_back_while_no_name_server_answers_and_a_new_one_waits(monkeypatch):
-    loop = asyncio.get_running_loop()
-    made = []
-
+async def test_a_client_connects_although_each_lookup_takes_longer_than_an_attempt(monkeypatch):
     async def create_connection(factory, address, port, **_tls):
-        made.append((address, port))
-        return None, factory
+        return (address, port), factory
 
-    monkeypatch.setattr(loop, "create_connection", create_connection)
+    monkeypatch.setattr(asyncio.get_running_loop(), "create_connection", create_connection)
     dial = over_tcp()
     with NameServer(monkeypatch, {"a.test": ["10.0.0.1"]}) as names:
-        await dial(asyncio.Protocol, "a.test", 7)
         names.hold("a.test")
-        new = asyncio.create_task(over_tcp()(asyncio.Protocol, "a.test", 8))
-        async with asyncio.timeout(5):
-            await dial(asyncio.Protocol, "a.test", 7)
-        assert made == [("10.0.0.1", 7)] * 2
-        assert not new.done()
-    await new
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(dial(asyncio.Protocol, "a.test", 7), 0.01)
+        await names.answer_first("a.test")
+        assert await asyncio.wait_for(dial(asyncio.Protocol, "a.test", 7), 5) == ("10.0.0.1", 7)
