@@ -18,6 +18,7 @@ from coordsvc.replica.liveness import STOOD_STILL_MS
 from coordsvc.replica.ports import Client
 
 ASK_AGAIN_MS: Final = 1_000  # a confirmation not answered for so long is asked for again
+SLOW_ASK_AGAIN_MS: Final = 10_000  # the same once an answer that seemed lost was only late
 READ_PATIENCE_MS: Final = 5_000  # a read waits so long for this replica to catch up
 ANSWER_MS: Final = 200  # within which a leader that is well is heard and has answered a round
 
@@ -35,8 +36,9 @@ class ReadQueue:
     """Reads that wait for the leader's confirmation, or for the state to catch up."""
 
     __slots__ = (
-        "_asked", "_gone", "_in_vain", "_is_void", "_looked_at", "_new", "_patient", "_token",
-        "_told", "_trust_until", "behind", "doubt_from", "owed", "owed_from", "told_from",
+        "_asked", "_gone", "_in_vain", "_is_slow", "_is_void", "_looked_at", "_new", "_overdue",
+        "_patient", "_token", "_told", "_trust_until", "behind", "doubt_from", "owed", "owed_from",
+        "told_from",
     )  # fmt: skip
 
     def __init__(self, token: int = 0) -> None:
@@ -68,6 +70,11 @@ class ReadQueue:
         """Of whom it was told in what may be lost: the next round tells of them again."""
         self._is_void = False
         """Whether a round will not be answered that told of sessions: the next one is urgent."""
+        self._overdue = -1
+        """The token of the last round that was given up because its answer took too long."""
+        self._is_slow = False
+        """Whether such an answer came after all, and no quick one since. Without more patience
+        each round would be given up before its answer, and no read ever be served."""
         self._looked_at: Millis = 0
         self._trust_until: Millis = 0
 
@@ -120,6 +127,10 @@ class ReadQueue:
         """Take the leader's word for a round; return the reads to refuse: their session lapsed."""
         self._drop_gone()
         asked_at, reads, _ = self._asked.pop(token, (-1, [], []))
+        if asked_at < 0:
+            self._is_slow |= token <= self._overdue
+        elif asked_at >= self._looked_at:
+            self._is_slow = False
         if asked_at >= self.doubt_from:
             unanswered = next(iter(self._asked.values()), None)
             self.doubt_from = self.told_from if unanswered is None else unanswered[0]
@@ -140,7 +151,7 @@ class ReadQueue:
         self._drop_gone()
         self._new += self._patient
         self._patient = []
-        self.ask_again(asked_before=now - ASK_AGAIN_MS)
+        self.ask_again(asked_before=now - (SLOW_ASK_AGAIN_MS if self._is_slow else ASK_AGAIN_MS))
         return self.give_up(now)
 
     def ask_again(self, *, asked_before: Millis | None = None) -> None:
@@ -150,6 +161,7 @@ class ReadQueue:
         """
         if asked_before is None:
             self._is_void |= self.doubt_from >= 0
+            self._is_slow, self._overdue = False, -1
             self._in_vain.update(dict.fromkeys(self._told))
             self._told = []
         for token, (asked_at, reads, told) in list(self._asked.items()):
@@ -157,6 +169,8 @@ class ReadQueue:
                 self._new += reads
                 self._in_vain.update(dict.fromkeys(told))
                 del self._asked[token]
+                if asked_before is not None:
+                    self._overdue = token
 
     def unheard_ms(self, now: Millis, touched: dict[SessionId, None], applied: Index) -> Millis:
         """Return for how long the leader may not have heard from here; `touched` are to be told.

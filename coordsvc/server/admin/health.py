@@ -34,6 +34,8 @@ class Health:
         self._server = server
         self._local = local
         self._has_caught_up = False
+        self._catching_up: asyncio.Task[None] | None = None
+        """Outlives the probe that began it: the leader's answer may take longer than any."""
         # A check returns what is wrong, or the empty string.
         self._checks: Final[Mapping[str, Callable[[], str]]] = {
             "leader": self._leader,
@@ -59,15 +61,21 @@ class Health:
     async def readyz(self, request: web.Request) -> web.Response:
         """Answer whether clients should be sent here."""
         if not self._has_caught_up and not self._leader():
-            await self._catch_up()
+            if self._catching_up is None or self._catching_up.done():
+                self._catching_up = asyncio.create_task(self._catch_up())
+            await asyncio.wait({self._catching_up}, timeout=CATCH_UP_S)
         return _verdict(request, self._checks, {"disk": self._disk})
 
     async def _catch_up(self) -> None:
         """Ask the leader how far it is: a follower's commit index ends where its own log does."""
-        with contextlib.suppress(Refused, TimeoutError):
-            async with asyncio.timeout(CATCH_UP_S):
-                await self._local.caught_up()
-                self._has_caught_up = True
+        with contextlib.suppress(Refused):
+            await self._local.caught_up()
+            self._has_caught_up = True
+
+    def close(self) -> None:
+        """Give up what a probe has begun."""
+        if self._catching_up is not None:
+            self._catching_up.cancel()
 
     async def health(self, request: web.Request) -> web.Response:
         """Answer as etcd does: by a read that a majority confirms, or with ?serializable here."""

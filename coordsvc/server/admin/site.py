@@ -48,9 +48,10 @@ class AdminSite:
         self._tls: Tls | None = None if http is None else lambda: http.current.accepts
         self._relay = Relay(server.book, None if http is None else lambda: http.current.dials)
         self._commands = Commands(overview, access)
+        self._health = Health(server, local)
         self._measures = Measures(server, overview)
         rooms: tuple[Room, ...] = (
-            Health(server, local),
+            self._health,
             self._measures,
             self._commands,
             Cluster(server, access, self._relay),
@@ -113,6 +114,7 @@ class AdminSite:
     async def close(self) -> None:
         """Stop answering."""
         await self._door.close()
+        self._health.close()
         await self._relay.close()
 
     async def _sign(self, _request: web.Request, response: web.StreamResponse) -> None:

@@ -1,5 +1,7 @@
 """When reads may be served."""
 
+import pytest
+
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.reads import ASK_AGAIN_MS, ReadQueue, is_served_at_once
 
@@ -80,6 +82,44 @@ def test_rounds_without_an_answer_are_asked_again():
     queue.confirmed(new, 1, lapsed=[], give_up=100)
     queue.serve(1)
     assert reader.served == ["a"]
+
+
+def read_over(queue, *, takes_ms, since=0):
+    """Read with every answer taking so long; return after how many ms it is served, if ever."""
+    reader, answers = Reader(), {}
+    queue.add(reader, 1, "a")
+    for now in range(since, since + 30_000, 50):
+        queue.unheard_ms(now, {}, 1)
+        queue.tick(now)
+        if queue.unasked:
+            answers[now + takes_ms] = queue.ask(now)[0]
+        if now in answers:
+            queue.confirmed(answers[now], 1, lapsed=[], give_up=now + 1)
+            queue.serve(1)
+        if reader.served:
+            return now - since
+    return None
+
+
+@pytest.mark.parametrize("takes_ms", [1_100, 2_500, 9_000])
+def test_reads_are_served_although_every_answer_comes_late(takes_ms):
+    queue = ReadQueue()
+    assert read_over(queue, takes_ms=takes_ms) in range(takes_ms, 2 * takes_ms + 1)
+    assert read_over(queue, takes_ms=takes_ms, since=30_000) == takes_ms
+
+
+@pytest.mark.parametrize("news", ["a quick answer", "another leader"])
+def test_when_that_is_over_a_lost_answer_is_missed_as_soon_as_before(news):
+    queue = ReadQueue()
+    read_over(queue, takes_ms=1_100)
+    if news == "another leader":
+        queue.ask_again()
+    else:
+        read_over(queue, takes_ms=0, since=30_000)
+    queue.add(Reader(), 1, "a")
+    queue.ask(60_000)
+    queue.tick(60_001 + ASK_AGAIN_MS)
+    assert queue.unasked
 
 
 def test_a_read_whose_revision_does_not_come_is_given_up():

@@ -6,6 +6,8 @@ import asyncio
 
 import pytest
 
+from coordsvc.base.errors import Refused
+from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin import health
 from coordsvc.server.local import Local
 
@@ -77,11 +79,21 @@ async def test_a_node_that_is_far_behind_is_not_ready(node, monkeypatch):
 
 
 async def test_nor_one_that_has_started_and_not_yet_got_what_the_leader_has(node, monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr(health, "CATCH_UP_S", 0.01)
-        patch.setattr(Local, "caught_up", lambda _self: asyncio.Event().wait())
+    """Each answer takes longer than a probe waits; the first one is a refusal."""
+    answers = []
+
+    async def caught_up(_self):
+        answers.append(asyncio.get_running_loop().create_future())
+        await answers[-1]
+
+    monkeypatch.setattr(health, "CATCH_UP_S", 0.01)
+    monkeypatch.setattr(Local, "caught_up", caught_up)
+    for asked in (1, 1, 2):
+        if asked == 2:
+            answers[0].set_exception(Refused(codes.NO_QUORUM, "no leader"))
         status, text = await text_of(node, "/readyz")
-        assert (status, "[-]applied has not caught up" in text) == (503, True)
+        assert (status, "[-]applied has not caught up" in text, len(answers)) == (503, True, asked)
+    answers[1].set_result(None)
     assert await text_of(node, "/readyz") == (200, "ok\n")
     monkeypatch.delattr(Local, "caught_up")
     assert await text_of(node, "/readyz") == (200, "ok\n"), "from then on nobody is asked"
