@@ -129,7 +129,7 @@ class ReadQueue:
         asked_at, reads, _ = self._asked.pop(token, (-1, [], []))
         if asked_at < 0:
             self._is_slow |= token <= self._overdue
-        elif asked_at >= self._looked_at:
+        elif asked_at >= self._looked_at - ASK_AGAIN_MS // 2:
             self._is_slow = False
         if asked_at >= self.doubt_from:
             unanswered = next(iter(self._asked.values()), None)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
+from collections import Counter
 from typing import Final, cast
 
 from coordsvc.base import limits
@@ -20,6 +21,7 @@ from coordsvc.protocols.peer import codec
 from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity, TurnedAway
 from coordsvc.replica.messages import Dismissal, PeerMessage
 from coordsvc.server.address_book import AddressBook
+from coordsvc.server.addresses import Address
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.peer_tls import PeerTls
@@ -65,6 +67,8 @@ class PeerLinks:
         self.links: dict[NodeId, PeerSocket] = {}
         self._server: asyncio.Server | None = None
         self._resolver = Resolver()
+        self._unresolved: Counter[Address] = Counter()
+        """Attempts that ended without an address: none of the place's has had its turn by them."""
         self._dialling: dict[NodeId, asyncio.Task[None]] = {}
         self.strangers: dict[PeerSocket, None] = {}
         """Those who have called and not yet said who they are, the oldest first."""
@@ -197,10 +201,12 @@ class PeerLinks:
         tls = None if self.tls is None else self.tls.context_for(peer)
         try:
             async with asyncio.timeout(DIAL_TIMEOUT_S):
+                self._unresolved[place] += 1
                 found = await self._resolver.addresses(place.host)
+                self._unresolved[place] -= 1
                 _transport, link = await loop.create_connection(
                     lambda: PeerSocket(self, peer),
-                    found[turn % len(found)],
+                    found[(turn - self._unresolved[place]) % len(found)],
                     place.port,
                     ssl=tls,
                     server_hostname=None if tls is None else place.host,

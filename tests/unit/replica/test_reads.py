@@ -115,7 +115,7 @@ def test_when_that_is_over_a_lost_answer_is_missed_as_soon_as_before(news):
     if news == "another leader":
         queue.ask_again()
     else:
-        read_over(queue, takes_ms=0, since=30_000)
+        read_over(queue, takes_ms=300, since=30_000)
     queue.add(Reader(), 1, "a")
     queue.ask(60_000)
     queue.tick(60_001 + ASK_AGAIN_MS)

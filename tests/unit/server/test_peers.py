@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 
 import pytest
 
@@ -11,6 +12,7 @@ from coordsvc.replica.codec import EntryEncoder
 from coordsvc.server import peers as module
 from coordsvc.server.addresses import Address
 from coordsvc.testing.ports import free_ports
+from coordsvc_client.resolver import Resolver
 from tests.name_server import NameServer
 from tests.unit.server.ends import End, Listening, Stranger, finish
 
@@ -60,6 +62,20 @@ async def test_all_addresses_of_a_name_are_tried(ports, monkeypatch, first):
         names.answers["b.test"] = ["::1", "127.0.0.1"]
         await a.until(lambda: a.told)
         await finish(a, b)
+
+
+async def test_also_if_every_other_lookup_fails(ports, monkeypatch):
+    answers = itertools.cycle([OSError("no answer"), ("127.0.0.1", "::1")])
+
+    async def addresses(_resolver, _host):
+        if isinstance(answer := next(answers), OSError):
+            raise answer
+        return answer
+
+    monkeypatch.setattr(Resolver, "addresses", addresses)
+    a, b = await calling_by_name(ports)
+    await a.until(lambda: a.told)
+    await finish(a, b)
 
 
 async def test_members_meet_although_each_lookup_takes_longer_than_an_attempt(ports, monkeypatch):
