@@ -135,6 +135,7 @@ class Server:
         gc.disable()  # nothing of what is loaded is garbage
         try:
             recovered = recover(self.wal, self.vault, bootstrap, origin)
+            gc.freeze()  # or the collector's first act would be to look at all of it
         finally:
             gc.enable()
         self.log.info(
@@ -188,8 +189,6 @@ class Server:
         self.room.start()
         self.quotas.start()
         self.holes.start()
-        # What was loaded lives as long as the process: the collector need not look at it again.
-        gc.freeze()
         gc.set_threshold(*GC_THRESHOLDS)
         self.log.info(
             "serving",

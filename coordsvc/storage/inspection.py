@@ -118,7 +118,7 @@ def _examine(
     _take_behind(report, behind if was_sound else [*records, *behind])
     report.is_vouched = bool(records) and records[-1].kind == framing.MARK
     if damage is None and follower is None:
-        report.log.bytes_cut = max(0, len(it.buffer.rstrip(b"\0")) - end)
+        report.log.bytes_cut = segment.bytes_behind(it.buffer, end)
     elif damage is not None:
         report.damage.append(damage)
     report.segments.append(_segment_report(it, records, end, damage))

@@ -160,7 +160,7 @@ def _mend(
         if later.synced > tail:
             what = f"a record fails its checksum; byte {later.offset} says that it was synced"
             raise segment.damaged(found.place, tail, what)
-    torn = max(0, len(found.buffer.rstrip(b"\0")) - tail)
+    torn = segment.bytes_behind(found.buffer, tail)
     vouched = records[-1].synced if records else 0
     found.file.write_at(vouched, found.buffer[vouched:tail] + bytes(torn))
     found.file.sync()

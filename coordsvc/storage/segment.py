@@ -34,6 +34,7 @@ _HEADER: Final = struct.Struct("<8sHB?IQQQ20x")
 _CHECK: Final = struct.Struct("<I")
 _SUFFIX: Final = ".log"
 _DIGITS: Final = 16
+_ZEROS: Final = bytes(4096)
 
 assert _HEADER.size + _CHECK.size == HEADER_BYTES
 assert HEADER_BYTES % framing.ALIGNMENT == 0
@@ -122,6 +123,14 @@ def scan(buffer: bytes, *, seed: int) -> tuple[list[Record], int]:
         found.append(each)
         offset = each.end
     return found, offset
+
+
+def bytes_behind(buffer: bytes, offset: int) -> int:
+    """Return how far behind `offset` the last byte of a segment is that is not zero; 0: none."""
+    end = len(buffer)
+    while buffer.endswith(_ZEROS, offset, end):  # `rstrip` alone takes 30 ms for a fresh segment
+        end -= len(_ZEROS)
+    return len(buffer[offset:end].rstrip(b"\0"))
 
 
 @dataclass(frozen=True, slots=True)

@@ -178,7 +178,7 @@ class Checker:
         end = _CHUNK.size + length
         if len(self._buffer) < end:
             return None
-        payload = bytes(self._buffer[_CHUNK.size : end])
+        payload = bytes(memoryview(self._buffer)[_CHUNK.size : end])
         if check != _chunk_check(self._chunks, payload):
             raise self._damaged("a chunk fails its checksum")
         self._consume(end)
@@ -198,7 +198,7 @@ class Checker:
 
     def _consume(self, size: int) -> None:
         if not self._again:
-            self._digest.update(self._buffer[:size])
+            self._digest.update(memoryview(self._buffer)[:size])
         del self._buffer[:size]
         self._offset += size
 

@@ -1,6 +1,7 @@
 """One node from start to signal."""
 
 import asyncio
+import gc
 import os
 import signal
 import socket
@@ -77,6 +78,15 @@ async def test_a_folder_is_released_when_the_start_fails(settings):
     again = main.Server(settings, SilentLogger())
     await again.driver.close()
     again.folder.close()
+
+
+async def test_the_collector_never_looks_at_what_was_loaded(settings):
+    server = main.Server(settings, SilentLogger())
+    await server.driver.close()
+    server.folder.close()
+    assert gc.isenabled()
+    assert gc.is_tracked(server.replica.machine)
+    assert not any(each is server.replica.machine for each in gc.get_objects())
 
 
 async def test_a_node_whose_log_is_gone_does_not_start_as_a_new_one(settings):

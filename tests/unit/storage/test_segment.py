@@ -25,6 +25,16 @@ def active(size=1000):
     return Active(file, salt=7, number=3, end=64, last_index=0), files
 
 
+@pytest.mark.parametrize("offset", [0, 64, 4096])
+@pytest.mark.parametrize("zeros", [0, 1, 4095, 4096, 4097, 20_000])
+@pytest.mark.parametrize(
+    "torn", [b"", b"x", bytes(4095) + b"x", b"x" + bytes(9000) + b"x"], ids=len
+)
+def test_what_stands_behind_a_place_ends_with_the_last_byte_that_is_not_zero(offset, torn, zeros):
+    for before in (bytes(offset), b"r" * offset):
+        assert segment.bytes_behind(before + torn + bytes(zeros), offset) == len(torn)
+
+
 def test_names_sort_as_their_numbers():
     assert segment.name_of(12) == "0000000000000012.log"
     assert sorted(map(segment.name_of, (10, 9, 100))) == [
