@@ -107,10 +107,9 @@ def test_a_backup_starts_a_new_cluster(shared_cluster, tmp_path):
 @pytest.mark.slow
 def test_a_node_alone_says_what_it_knows_and_is_not_ready(cluster):
     leader = cluster.leader()
-    alone = next(name for name in cluster.nodes if name != leader)
-    for name in cluster.nodes:
-        if name != alone:
-            cluster.kill(name)
+    alone, follower = (name for name in cluster.nodes if name != leader)
+    cluster.kill(follower)  # first, or who is left can be elected between the two
+    cluster.kill(leader)
     until = time.monotonic() + 15
     while ask(cluster, alone, "/readyz")[0] != 503:
         assert time.monotonic() < until
