@@ -17,6 +17,8 @@ from coordsvc.raft.ready import NOTHING, Ready
 
 NEVER: Final[Millis] = 2**61  # from 2**62 on, compiled code would make an object of it
 LINK_LOST_DELAY_MS_MAX: Final = 150  # spread, so that not all followers campaign at once
+SLOW_VOTE_ELECTIONS_MAX: Final = 3
+"""For so many election timeouts at most are others' disks waited for: ours may have stalled."""
 
 M = TypeVar("M")
 Handler: TypeAlias = Callable[[NodeId, Message], None]
@@ -107,6 +109,8 @@ class Core:
         "_patience_ms",
         "_shown_leadership",
         "_shown_membership",
+        "_voted_at",
+        "_votes_due",
         "actor",
         "chance",
         "commit",
@@ -127,6 +131,7 @@ class Core:
         "term",
         "transferring",
         "vote",
+        "vote_unsynced",
     )
 
     def __init__(
@@ -170,6 +175,11 @@ class Core:
         self.election_deadline: Millis = NEVER
         self._patience_ms: Millis = settings.election_ms
         """How long this follower waits for a sign of its leader: until the next election."""
+        self.vote_unsynced = False
+        """This term's vote is on its way to the disk. Meanwhile no campaign begins here."""
+        self._voted_at: Millis = 0
+        self._votes_due: Millis = 0
+        """When the others' votes will be on their disks, if these are as slow as ours."""
 
     @property
     def membership(self) -> Membership:
@@ -194,6 +204,21 @@ class Core:
         patience = self.settings.election_ms
         self._patience_ms = self.chance.randrange(patience, patience + patience // 2)
         self.election_deadline = self.now + self._patience_ms
+
+    def vote_persisted(self, term: Term) -> None:
+        """Begin to wait for what comes of a vote: only now do the others hear of it."""
+        if term != self.term or not self.vote_unsynced:
+            return
+        self.vote_unsynced = False
+        if self.leader is None:
+            slowest_ms = SLOW_VOTE_ELECTIONS_MAX * self.settings.election_ms
+            self._votes_due = self.now + min(self.now - self._voted_at, slowest_ms)
+            patience_ms = min(self.election_deadline - self._voted_at, self._patience_ms)
+            self.election_deadline = self._votes_due + patience_ms
+
+    def awaits_votes(self) -> bool:
+        """Tell whether votes of this term wait for disks: a new election would void them."""
+        return self.vote_unsynced or self.now < self._votes_due
 
     def retry_soon(self) -> None:
         """Be less patient after a vote was refused.
@@ -241,25 +266,28 @@ class Core:
         """Be a follower in `term`, which is this or a later one."""
         self.enter_term(term)
         self.leader = leader
+        self._votes_due = 0
         if self.role is not Role.FOLLOWER:
             self.become(Role.FOLLOWER)
 
-    def enter_term(self, term: Term, vote: NodeId | None = None) -> None:
-        """Go on to `term`, if it is later than ours; with a vote for ourselves or none."""
+    def enter_term(self, term: Term) -> None:
+        """Go on to `term`, if it is later than ours."""
         assert term >= self.term, (term, self.term)
         if term > self.term:
             self.term = term
-            self.vote = vote
+            self.vote, self.vote_unsynced = None, False
             self._promise()
 
     def vote_for(self, candidate: NodeId) -> None:
         """Give this term's one vote."""
         assert self.vote in {None, candidate}, (self.vote, candidate)
+        if self.vote is None:
+            self.vote_unsynced, self._voted_at = True, self.now
         self.vote = candidate
         self._promise()
 
     def become(self, role: Role) -> None:
-        """Change the role; also from candidate to candidate, for the next round."""
+        """Change the role."""
         self.actor.depart()
         self.role = role
         self.actor = self._actors[role]

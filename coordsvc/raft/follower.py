@@ -46,7 +46,7 @@ class Follower:
     def deadline(self) -> Millis:
         """Return when patience ends; never for one that has neither a leader nor a vote."""
         core = self._core
-        waits = core.leader is not None or core.may_campaign()
+        waits = core.leader is not None or (not core.vote_unsynced and core.may_campaign())
         return core.election_deadline if waits else NEVER
 
     def wake(self) -> None:
@@ -57,7 +57,7 @@ class Follower:
         core = self._core
         if core.now < self.deadline():
             return
-        if core.may_campaign():
+        if not core.vote_unsynced and core.may_campaign():
             core.become(Role.CANDIDATE)
         else:
             core.leader = None
@@ -100,6 +100,8 @@ class Follower:
                 core.out.send_now.append((sender, VoteReply(core.term, True, False)))
             return
         if request.pre:
+            if core.awaits_votes():
+                return  # Not a refusal: who asks may be the one that these votes elect.
             granted = self._would_vote(sender, request)
             if granted:
                 core.hold_back()

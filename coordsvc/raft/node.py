@@ -52,7 +52,7 @@ class PeerView:
 class RaftNode:
     """Raft without I/O: not thread-safe, not reentrant, deterministic for its inputs."""
 
-    __slots__ = ("_core", "_fickle", "_follower", "_leader")
+    __slots__ = ("_candidate", "_core", "_fickle", "_follower", "_leader")
 
     def __init__(
         self,
@@ -71,7 +71,7 @@ class RaftNode:
         self._leader = Leader(core)
         self._fickle: dict[NodeId, None] = {}
         """Who may vote for another sooner than a lease of ours would end."""
-        candidate = Candidate(core, self._follower.from_leader)
+        candidate = self._candidate = Candidate(core, self._follower.from_leader)
         core.start({FOLLOWER: self._follower, Role.CANDIDATE: candidate, LEADER: self._leader})
 
     # What can be seen.
@@ -229,6 +229,7 @@ class RaftNode:
             return
         if type(message) is VoteRequest:
             self._follower.answer_vote(sender, message)
+            self._candidate.meet_rival(sender, message)
             return
         if message.term != core.term and not self._settle_term(sender, message):
             return
@@ -335,6 +336,11 @@ class RaftNode:
         core.log.persisted(index, term)
         if core.role is LEADER:
             self._leader.persisted()
+
+    def vote_persisted(self, term: Term, now: Millis) -> None:
+        """Note that the hard state with this node's vote in `term` is on disk."""
+        self._core.now = now
+        self._core.vote_persisted(term)
 
     def snapshot_sent(self, peer: NodeId, index: Index, ok: bool, now: Millis) -> None:
         """Note that a snapshot up to `index` was delivered to `peer`, or could not be."""

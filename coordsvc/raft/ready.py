@@ -37,7 +37,8 @@ class Ready:
 
     def __init__(self) -> None:
         self.hard_state: HardState | None = None
-        """Write this before the entries. None: unchanged."""
+        """Write this before the entries. None: unchanged. If it has a vote, call
+        `vote_persisted(its term)` after the sync."""
 
         self.first_index: Index = 0
         self.entries: list[Entry] = []

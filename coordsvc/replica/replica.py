@@ -246,7 +246,8 @@ class Replica:
 
     def persisted(self, now: Millis) -> bool:
         """The oldest unfinished Write is on disk; tell whether that calls for a turn."""
-        self.writes.persisted(self.raft, self._effects, now)
+        if self.writes.persisted(self.raft, self._effects, now):
+            return True
         is_due = self.raft.commit > self.decided or bool(self.desk.outgoing)  # `are_ripe` takes it
         return is_due or self._proposals.are_ripe()
 

@@ -14,7 +14,7 @@ from coordsvc.replica.messages import PeerMessage
 
 
 class _Writing:
-    __slots__ = ("last", "last_term", "promises")
+    __slots__ = ("last", "last_term", "promises", "vote_term")
 
     def __init__(
         self, last: Index, last_term: Term, promises: list[tuple[NodeId, PeerMessage]]
@@ -22,6 +22,8 @@ class _Writing:
         self.last = last
         self.last_term = last_term
         self.promises = promises
+        self.vote_term: Term = 0
+        """The term of a vote that is on disk with this write; 0: there is none."""
 
 
 class LogWrites:
@@ -50,16 +52,19 @@ class LogWrites:
         promises: list[tuple[NodeId, PeerMessage]] = list(ready.send_after_sync)
         if not self._under_way:
             self._since = now
+        size, state = 0, ready.hard_state
         if ready.entries:
-            return self._add_entries(ready, promises, effects)
-        if ready.hard_state is not None:
-            effects.writes.append(Write(encode_hard_state(ready.hard_state), 0, 0, b""))
+            size = self._add_entries(ready, promises, effects)
+        elif state is not None:
+            effects.writes.append(Write(encode_hard_state(state), 0, 0, b""))
             self._under_way.append(_Writing(0, 0, promises))
         elif self._under_way:
             self._under_way[-1].promises += promises
         else:
             effects.send += promises
-        return 0
+        if state is not None and state.vote is not None:
+            self._under_way[-1].vote_term = state.term
+        return size
 
     def _add_entries(
         self, ready: Ready, promises: list[tuple[NodeId, PeerMessage]], effects: Effects
@@ -86,10 +91,13 @@ class LogWrites:
         self._under_way[-1] = _Writing(first - 1, ready.entries[-1][0], promises)
         return size
 
-    def persisted(self, raft: RaftNode, effects: Effects, now: Millis) -> None:
-        """Take note that the oldest write is durable."""
+    def persisted(self, raft: RaftNode, effects: Effects, now: Millis) -> bool:
+        """Take note that the oldest write is durable; tell whether Raft's deadline has moved."""
         writing = self._under_way.popleft()
         self._since = now
         if writing.last:
             raft.persisted(writing.last, writing.last_term, now)
+        if writing.vote_term:
+            raft.vote_persisted(writing.vote_term, now)
         effects.send += writing.promises
+        return writing.vote_term != 0

@@ -152,6 +152,7 @@ def test_3_4_a_vote_is_not_free_again_once_the_terms_leader_is_known() -> None:
 def test_3_4_giving_a_vote_restarts_the_timer() -> None:
     node = node_of()
     node.step("n2", VoteRequest(1, False, 0, 0), 900)
+    node.vote_persisted(1, 900)
     assert node.deadline() == 1_900
 
 

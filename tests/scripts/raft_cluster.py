@@ -123,11 +123,13 @@ class Member:
         self.reads_failed: list[int] = []
         self.up = True
 
-    def sync(self) -> None:
-        """Let all that was handed over reach the disk, and say so."""
-        while self.unsynced:
+    def sync(self, count: int | None = None) -> None:
+        """Let the oldest writes, by default all, reach the disk, and say so."""
+        for _ in range(len(self.unsynced) if count is None else count):
             ready = self.unsynced.popleft()
             self.disk.write(ready)
+            if ready.hard_state and ready.hard_state.vote:
+                self.node.vote_persisted(ready.hard_state.term, self.cluster.now)
             if ready.entries:
                 last = ready.first_index + len(ready.entries) - 1
                 self.node.persisted(last, ready.entries[-1][0], self.cluster.now)

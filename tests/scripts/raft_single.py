@@ -46,13 +46,17 @@ def lead(node: RaftNode) -> None:
     pre = node.ready().send_now
     for peer, request in pre:
         node.step(peer, VoteReply(request.term, True, True), LATE)
-    for peer, request in node.ready().send_after_sync:
+    asking = node.ready()
+    sync(node, asking)
+    for peer, request in asking.send_after_sync:
         node.step(peer, VoteReply(request.term, False, True), LATE)
     assert node.role is Role.LEADER
     sync(node, node.ready())
 
 
 def sync(node: RaftNode, ready: Ready) -> None:
+    if ready.hard_state and ready.hard_state.vote:
+        node.vote_persisted(ready.hard_state.term, LATE)
     if ready.entries:
         last = ready.first_index + len(ready.entries) - 1
         node.persisted(last, ready.entries[-1][0], LATE)

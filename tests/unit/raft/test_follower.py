@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+import pytest
+
 from coordsvc.raft.core import NEVER
 from coordsvc.raft.messages import (
     AppendReply,
@@ -13,7 +15,7 @@ from coordsvc.raft.messages import (
     VoteReply,
     VoteRequest,
 )
-from coordsvc.raft.node import RaftSettings, Role
+from coordsvc.raft.node import RaftNode, RaftSettings, Role
 from tests.scripts.raft_cluster import cluster_of
 from tests.scripts.raft_single import LATE, THREE, entry, node_of, sent, terms_of
 
@@ -273,3 +275,56 @@ def test_what_somebody_else_is_sending_is_no_sign_of_the_leader() -> None:
     node.passive = True
     node.part_came("n2", 500)
     assert node.deadline() == due
+
+
+def prospects(node: RaftNode, now: int) -> list[VoteReply]:
+    """Return what n3 hears when it asks for a pre-vote."""
+    node.ready()
+    node.step("n3", VoteRequest(node.term + 1, True, 0, 0), now)
+    return sent(node.ready(), VoteReply)
+
+
+@pytest.mark.parametrize(("sync_ms", "others_ms"), [(2_000, 2_000), (60_000, 3_000)])
+def test_who_has_voted_helps_no_new_election_while_votes_wait_for_disks(sync_ms, others_ms):
+    node = node_of()
+    node.step("n2", VoteRequest(1, False, 0, 0), 0)
+    assert node.deadline() == NEVER
+    assert prospects(node, sync_ms - 1) == []
+    node.vote_persisted(1, sync_ms)
+    assert node.deadline() == sync_ms + others_ms + 1_000
+    assert prospects(node, sync_ms + others_ms - 1) == []
+    assert prospects(node, sync_ms + others_ms) == [VoteReply(2, True, True)]
+
+
+@pytest.mark.parametrize("heard_at", [1_000, 2_000], ids=["before the sync", "after it"])
+def test_no_votes_are_waited_for_once_a_leader_was_heard(heard_at):
+    node = node_of()
+    node.step("n2", VoteRequest(1, False, 0, 0), 0)
+    if heard_at == 2_000:
+        node.vote_persisted(1, 2_000)
+    node.step("n2", Heartbeat(1, 0, 0), heard_at)
+    node.vote_persisted(1, 2_000)
+    node.link_lost("n2", 2_000)
+    assert prospects(node, 2_000) == [VoteReply(2, True, True)]
+
+
+def test_who_cannot_write_his_vote_forgets_a_silent_leader_and_stands_once_he_can() -> None:
+    node = node_of()
+    node.step("n2", VoteRequest(1, False, 0, 0), 0)
+    node.step("n2", Heartbeat(1, 0, 0), 58_000)
+    node.wake(59_000)
+    assert (node.role, node.leader, node.deadline()) == (Role.FOLLOWER, None, NEVER)
+    node.vote_persisted(1, 60_000)
+    node.wake(60_000 + 3_000 + 1_000)
+    assert node.role is Role.CANDIDATE
+
+
+def test_a_vote_of_an_earlier_term_is_neither_waited_for_nor_taken_for_this_terms() -> None:
+    """The next term may take its place before it is written at all."""
+    node = node_of()
+    node.step("n2", VoteRequest(1, False, 0, 0), 0)
+    node.step("n3", VoteReply(2, True, False), 0)
+    assert node.deadline() == 1_000
+    node.step("n3", VoteRequest(2, False, 0, 0), 0)
+    node.vote_persisted(1, 10)
+    assert node.deadline() == NEVER

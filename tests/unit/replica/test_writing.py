@@ -15,6 +15,10 @@ ACK = ("n2", AppendReply(3, True, 5))
 class Raft:
     def __init__(self):
         self.durable = []
+        self.votes = []
+
+    def vote_persisted(self, term, now):
+        self.votes.append((term, now))
 
     def persisted(self, index, term, now):
         self.durable.append((index, term))
@@ -46,6 +50,16 @@ def test_a_vote_waits_for_the_term_on_disk():
     writes.persisted(raft, effects, 0)
     assert effects.send == [VOTE]
     assert raft.durable == [], "no entry was written"
+
+
+@pytest.mark.parametrize("count", [0, 1])
+def test_raft_hears_when_a_vote_is_on_disk_and_its_deadline_is_asked_anew(count):
+    writes, effects, raft = LogWrites(EntryEncoder()), Effects(), Raft()
+    for state in (HardState(3, None), HardState(3, "n2"), None):
+        written = entries(count if state else 1)
+        writes.add(ready(hard_state=state, first_index=4, entries=written), effects, 0)
+    assert [writes.persisted(raft, effects, now) for now in (1, 2, 3)] == [False, True, False]
+    assert raft.votes == [(3, 2)]
 
 
 @pytest.mark.parametrize("size", [1, 700_000])
