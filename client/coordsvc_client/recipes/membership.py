@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import AsyncIterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import TracebackType
-from typing import Self, TypeAlias
+from typing import Self, TypeAlias, cast
 
 from coordsvc_client.chroot import join
 from coordsvc_client.client import TreeClient
@@ -22,10 +22,13 @@ from coordsvc_client.errors import (
     QuotaExceeded,
     Timeout,
     TooLarge,
+    TransactionFailed,
+    error_for,
 )
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
-from coordsvc_client.recipes.parting import leave, take_back
+from coordsvc_client.recipes.parting import leave, take_back_own, was_set_since
+from coordsvc_client.transaction import Txn, TxnResult
 
 PAUSE_S = 0.5
 """Before another attempt to come back, when one has failed."""
@@ -73,8 +76,8 @@ class Membership:
     ends. Who still has it after one and a half session timeouts is alive: `NodeExists`.
 
     What keeps a member from coming back is told to the loop's exception handler, and it goes on
-    trying. To be rid of a member, end its session: if its node is deleted, it does not notice, and
-    takes the next node of that name for its own.
+    trying. A member whose node is deleted stays away until its session is replaced, and leaves
+    alone whoever takes its name.
     """
 
     def __init__(
@@ -91,6 +94,7 @@ class Membership:
         self._is_entered = False
         self._node: Node | None = None
         self._last_name: str | None = None
+        self._setting = asyncio.Lock()
         self._session_changed = asyncio.Event()
         self._keeper: asyncio.Task[None] | None = None
 
@@ -101,15 +105,17 @@ class Membership:
         return self._last_name
 
     async def set(self, data: MemberData) -> None:
-        """Announce something else. What is too large leaves the member as it was."""
+        """Announce something else, after earlier calls. What is too large changes nothing."""
         self._data = wanted = encode_member(data)
+        async with self._setting:  # each begins with the revision of the one before
+            await self._set(wanted)
+
+    async def _set(self, wanted: bytes) -> None:
         node = self._node
         if node is None or node.owner != self._client.session:
             return  # coming back announces it
         try:
-            await self._client.set(node.path, wanted)
-        except NoNode:
-            pass
+            written = await _set_own(self._client, node, wanted)
         except TooLarge:
             self._give_up(wanted)
             raise
@@ -117,7 +123,8 @@ class Membership:
             if node.owner == self._client.session:
                 raise
         else:
-            self._accepted = wanted
+            if written is not None and self._node is node:
+                self._node, self._accepted = written, wanted
 
     def _give_up(self, data: bytes) -> None:
         """Do not try to come back with what no server takes."""
@@ -134,7 +141,7 @@ class Membership:
             await self._announce()
         except BaseException:
             if (node := self._end()) is not None:
-                take_back(self._client, node.path)
+                take_back_own(self._client, node)
             raise
         self._keeper = asyncio.get_running_loop().create_task(self._keep(), name="coordsvc-member")
         return self
@@ -147,7 +154,7 @@ class Membership:
     ) -> None:
         """Take the announcement back."""
         if (node := self._end()) is not None:
-            await leave(self._client, node.path)
+            await leave(self._client, node)
 
     def _end(self) -> Node | None:
         """Return the node to take back, and forget it: the next of its name may be another's."""
@@ -210,19 +217,19 @@ class Membership:
 
     def _take_back(self, created: asyncio.Future[Node]) -> None:
         if not created.cancelled() and created.exception() is None:
-            take_back(self._client, created.result().path)
+            take_back_own(self._client, created.result())
 
     async def _remove_own(self, path: str) -> bool:
         """Delete the node if it is this member's of before; tell whether the name is free."""
         before = self._node
         try:
             present = await self._client.get(path)
-            if before is None or present.czxid != before.czxid:
-                return False
-            await self._client.delete(path)
         except NoNode:
             return True
-        return True
+        if before is None or present.czxid != before.czxid:
+            return False
+        txn = self._client.txn().when_unchanged_since(path, present.mzxid).delete(path)
+        return (await _commit(txn, path)).succeeded
 
     async def _outlast(self, path: str) -> None:
         """Wait until the name is free: who has it may be this program before it was killed.
@@ -264,6 +271,28 @@ class Membership:
                 self._session_changed.set()
             else:
                 told = None
+
+
+async def _set_own(client: TreeClient, node: Node, data: bytes) -> Node | None:
+    """Set the data of this very node; None if it is gone, whatever has taken its place."""
+    path = node.path
+    while True:
+        txn = client.txn().when_unchanged_since(path, node.mzxid).set(path, data)
+        done = await _commit(txn, path)
+        if done.succeeded:
+            return Node(path, data, cast("Stat", done.results[0]))
+        present = await client.exists(path)
+        if present is None or not was_set_since(node, present):
+            return None
+        node = replace(node, stat=present)
+
+
+async def _commit(txn: Txn, path: str) -> TxnResult:
+    """Commit one write under a condition; raise what the write would by itself."""
+    try:
+        return await txn.commit()
+    except TransactionFailed as error:
+        raise error_for(error.code, path=path) from None
 
 
 def _report(error: CoordError) -> None:

@@ -2,8 +2,8 @@ import asyncio
 
 import pytest
 
-from coordsvc_client import BadRequest, NodeExists, TooLarge
-from coordsvc_client.wire import ops
+from coordsvc_client import BadRequest, NodeExists, QuotaExceeded, TooLarge
+from coordsvc_client.wire import codes, ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -116,6 +116,10 @@ async def test_who_leaves_while_coming_back_is_no_member_afterwards():
             await asyncio.sleep(1)
         await asyncio.sleep(10)
         assert [path for path in cluster.tree if path.startswith("/web/")] == []
+
+
+def is_a_set(request):
+    return request[0] == ops.TXN and request[4][0][0] == ops.SET
 
 
 def answer_the_first_create_late(cluster, delay, answer=None):
@@ -232,7 +236,7 @@ async def test_what_is_announced_while_the_session_ends_is_announced_in_the_next
     async with await cluster.connect() as c, c.join("/web", b"old", name="me") as me:
 
         def end_the_session(_pipe, request):
-            if request[0] == ops.SET:
+            if is_a_set(request):
                 cluster.expire(c.session)
 
         cluster.intercept = end_the_session
@@ -272,7 +276,7 @@ async def test_who_gives_up_joining_while_he_announces_something_else_is_no_memb
         joining = asyncio.ensure_future(me.__aenter__())
         await asyncio.sleep(0.5)
         await me.set(b"new")
-        cluster.intercept = lambda _pipe, request: request[0] == ops.SET
+        cluster.intercept = lambda _pipe, request: is_a_set(request)
         await asyncio.sleep(1)
         joining.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -381,3 +385,61 @@ async def test_who_finds_his_name_taken_says_so_once_and_comes_back_when_it_is_f
                 await asyncio.sleep(5)
                 assert [type(each["exception"]) for each in reported] == [NodeExists] * times
                 assert cluster.tree["/web/me"][0] == b"a"
+
+
+@virtual
+async def test_a_member_whose_node_was_deleted_leaves_alone_who_has_its_name_now():
+    cluster = FakeCluster()
+    async with await cluster.connect() as a, await cluster.connect() as b:
+        async with a.join("/web", b"a", name="me") as me:
+            await b.delete("/web/me")
+            await me.set(b"into the void")
+            await b.join("/web", b"b", name="me").__aenter__()
+            await me.set(b"still a")
+            assert cluster.tree["/web/me"][0] == b"b"
+        await asyncio.sleep(10)
+        assert cluster.tree["/web/me"][0] == b"b"
+
+
+@virtual
+async def test_a_node_that_somebody_else_has_set_is_still_the_members():
+    cluster = FakeCluster()
+    async with await cluster.connect(chroot="/app") as c:
+        async with c.join("/web", b"a", name="me") as me:
+            await c.set("/web/me", b"by hand")
+            await me.set(b"b")
+            assert cluster.tree["/app/web/me"][0] == b"b"
+            await c.set("/web/me", b"by hand")
+        assert "/app/web/me" not in cluster.tree
+
+
+@virtual
+async def test_what_is_announced_at_once_takes_one_write_each_and_the_last_stays():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.join("/web", name="me") as me:
+        before = len(cluster.applied)
+        await asyncio.gather(*(me.set(str(number)) for number in range(20)))
+        assert (cluster.tree["/web/me"][0], len(cluster.applied) - before) == (b"19", 20)
+
+
+@virtual
+async def test_an_announcement_that_is_refused_raises_what_a_plain_write_would():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.join("/web") as me:
+        cluster.do_set = lambda *_: (codes.QUOTA_EXCEEDED, None)
+        with pytest.raises(QuotaExceeded):
+            await me.set(b"more")
+
+
+@virtual
+async def test_who_leaves_while_he_announces_something_else_has_left():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        async with c.join("/web", name="me") as me:
+            setting = asyncio.ensure_future(me.set(b"under way"))
+            await asyncio.sleep(0)
+        await setting
+        assert "/web/me" not in cluster.tree
+        before = len(cluster.applied)
+        await me.set(b"for the next time")
+        assert len(cluster.applied) == before

@@ -1,6 +1,7 @@
 import asyncio
 
 from coordsvc_client.recipes.parting import leave, take_back, take_back_unchanged
+from coordsvc_client.wire import ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -10,11 +11,11 @@ async def test_an_announcement_is_taken_back_after_an_outage_of_any_length():
     cluster = FakeCluster()
     loop = asyncio.get_running_loop()
     async with await cluster.connect(timeout=2.0, timeout_ms=90_000, chroot="/app") as c:
-        await c.create("/me", ephemeral=True, parents=True)
+        node = await c.create("/me", ephemeral=True, parents=True)
         cluster.down.add("n1")
         cluster.drop()
         began = loop.time()
-        await leave(c, "/me")
+        await leave(c, node)
         assert 2 <= loop.time() - began < 3, "no longer than any call"
         await asyncio.sleep(30)
         cluster.down.clear()
@@ -40,10 +41,11 @@ async def test_a_guard_keeps_what_is_no_longer_ours():
 async def test_with_a_closed_client_there_is_nothing_to_take_back():
     cluster = FakeCluster()
     c = await cluster.connect()
+    node = await c.create("/me")
     await c.close()
     async with asyncio.timeout(0.1):
-        await leave(c, "/me")
-    take_back(c, "/me")
+        await leave(c, node)
+    take_back_unchanged(c, node)
     assert not c.link.conversation.requests.open
 
 
@@ -60,3 +62,19 @@ async def test_a_node_that_was_made_anew_is_not_taken_back():
         take_back_unchanged(c, new)
         await asyncio.sleep(1)
         assert "/a" not in cluster.tree
+
+
+@virtual
+async def test_an_own_node_is_taken_back_although_it_is_set_again_and_again():
+    cluster, sets = FakeCluster(), [b"1", b"2", b"3"]
+
+    def set_before(pipe, request):
+        if request[0] == ops.TXN and sets:
+            cluster.revision += 1
+            cluster.do_set(pipe.session, "/app/me", sets.pop(), -1, [])
+
+    async with await cluster.connect(chroot="/app") as c:
+        node = await c.create("/me", parents=True)
+        cluster.intercept = set_before
+        await leave(c, node)
+        assert (sets, "/app/me" in cluster.tree) == ([], False)
