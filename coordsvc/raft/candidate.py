@@ -18,6 +18,8 @@ class Candidate:
         """For the next term; empty while votes are asked for."""
         self._votes: dict[NodeId, bool] = {}
         """Of this term; empty unless this campaign began it. Late ones count until the next."""
+        self._ask_again: dict[NodeId, bool] = {}
+        """The rivals of this pre-vote; True: the next yes was given before ours was heard."""
         self.handlers: Handlers = {**from_leader, **handles(VoteReply, self.receive_reply)}
 
     def enter(self) -> None:
@@ -56,6 +58,10 @@ class Candidate:
         votes = self._pre_votes if reply.pre else self._votes
         if not votes or reply.term != core.term + (1 if reply.pre and reply.granted else 0):
             return
+        if reply.pre and reply.granted and self._ask_again.get(sender):
+            self._ask_again[sender] = False
+            core.out.send_now.append((sender, self._pre_vote()))
+            return
         votes.setdefault(sender, reply.granted)
         if reply.pre:
             self._count_pre_votes()
@@ -65,20 +71,19 @@ class Candidate:
                 core.retry_soon()
 
     def meet_rival(self, sender: NodeId, request: VoteRequest) -> None:
-        """Of two whose pre-votes cross, let one go on: both would win them, and split the vote.
+        """Of two whose pre-votes cross, let one go first: both would win them, and split the vote.
 
-        Not for a longer log: ours makes that node campaign, also if it cannot reach a majority.
+        The other asks it once more, for it may be unable to reach a majority.
         """
-        core = self._core
-        if sender > core.me and request == self._pre_vote():
-            self._pre_votes = {}
+        if sender > self._core.me and request == self._pre_vote():
+            self._ask_again.setdefault(sender, True)
 
     def _pre_vote(self) -> VoteRequest:
         core = self._core
         return VoteRequest(core.term + 1, True, core.log.last_index, core.log.last_term)
 
     def _ask_for_pre_votes(self) -> None:
-        self._pre_votes = {self._core.me: True}
+        self._pre_votes, self._ask_again = {self._core.me: True}, {}
         self._ask(self._pre_vote())
         self._count_pre_votes()
 

@@ -176,7 +176,7 @@ class Core:
         self._patience_ms: Millis = settings.election_ms
         """How long this follower waits for a sign of its leader: until the next election."""
         self.vote_unsynced = False
-        """This term's vote is on its way to the disk. Meanwhile no campaign begins here."""
+        """Our vote in an election that is open is not on disk. Meanwhile no campaign begins."""
         self._voted_at: Millis = 0
         self._votes_due: Millis = 0
         """When the others' votes will be on their disks, if these are as slow as ours."""
@@ -210,11 +210,10 @@ class Core:
         if term != self.term or not self.vote_unsynced:
             return
         self.vote_unsynced = False
-        if self.leader is None:
-            slowest_ms = SLOW_VOTE_ELECTIONS_MAX * self.settings.election_ms
-            self._votes_due = self.now + min(self.now - self._voted_at, slowest_ms)
-            patience_ms = min(self.election_deadline - self._voted_at, self._patience_ms)
-            self.election_deadline = self._votes_due + patience_ms
+        slowest_ms = SLOW_VOTE_ELECTIONS_MAX * self.settings.election_ms
+        self._votes_due = self.now + min(self.now - self._voted_at, slowest_ms)
+        patience_ms = min(self.election_deadline - self._voted_at, self._patience_ms)
+        self.election_deadline = self._votes_due + patience_ms
 
     def awaits_votes(self) -> bool:
         """Tell whether votes of this term wait for disks: a new election would void them."""
@@ -266,7 +265,7 @@ class Core:
         """Be a follower in `term`, which is this or a later one."""
         self.enter_term(term)
         self.leader = leader
-        self._votes_due = 0
+        self.vote_unsynced, self._votes_due = False, 0  # the election is over
         if self.role is not Role.FOLLOWER:
             self.become(Role.FOLLOWER)
 
@@ -275,7 +274,7 @@ class Core:
         assert term >= self.term, (term, self.term)
         if term > self.term:
             self.term = term
-            self.vote, self.vote_unsynced = None, False
+            self.vote = None
             self._promise()
 
     def vote_for(self, candidate: NodeId) -> None:

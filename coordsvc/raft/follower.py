@@ -57,7 +57,7 @@ class Follower:
         core = self._core
         if core.now < self.deadline():
             return
-        if not core.vote_unsynced and core.may_campaign():
+        if core.may_campaign():
             core.become(Role.CANDIDATE)
         else:
             core.leader = None

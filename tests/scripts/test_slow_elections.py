@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+
 import pytest
 
 from tests.scripts.raft_timed import TimedCluster
@@ -11,10 +13,11 @@ SILENCE_MS = 1_500
 """Until the last follower misses a leader whose links stay open."""
 
 
-def slowest_ms(syncs_ms, *, closed, dead=1, way_ms=1):
+def slowest_ms(syncs_ms, *, closed, dead=1, way_ms=1, cut=()):
     times = []
     for seed in SEEDS:
         cluster = TimedCluster(seed, syncs_ms, dead=dead, way_ms=way_ms)
+        cluster.cluster.cut.update(cut)
         if closed:
             cluster.lose_links()
         times.append(cluster.recovers_after_ms(30_000))
@@ -41,10 +44,14 @@ def test_one_election_does_with_slow_disks(syncs_ms, dead, closed):
 
 
 @pytest.mark.parametrize("closed", [True, False], ids=["killed", "silent"])
-@pytest.mark.parametrize("alive", [2, 4])
-def test_one_election_does_with_slow_links(alive, closed):
+def test_one_election_does_with_slow_links(closed):
     """Pre-vote, vote and the first entry take a round trip each; a second election two more."""
-    assert slowest_ms((2,) * alive, closed=closed, way_ms=275) < 4 * 550
+    assert slowest_ms((2, 2), closed=closed, way_ms=275) < 4 * 550
+
+
+def test_who_alone_reaches_a_majority_loses_one_round_trip_to_its_rivals():
+    apart = set(itertools.permutations(("n2", "n3", "n4"), 2))
+    assert slowest_ms((2, 2, 2, 2), closed=True, way_ms=275, cut=apart) < 6 * 550
 
 
 def test_a_disk_that_hangs_keeps_nobody_waiting_who_can_do_without_it():

@@ -177,12 +177,25 @@ def test_votes_are_void_once_another_has_led_their_term() -> None:
 
 @pytest.mark.parametrize(
     ("rival", "last_index", "term"),
-    [("n2", 1, 1), ("n0", 1, 2), ("n2", 2, 2), ("n2", 0, 2)],
-    ids=["a later name", "an earlier name", "a longer log", "a shorter log"],
+    [("n2", 1, 1), ("n0", 1, 2), ("n2", 0, 2)],
+    ids=["a later name", "an earlier name", "a shorter log"],
 )
-def test_of_two_equals_whose_pre_votes_cross_the_later_name_goes_on(rival, last_index, term):
+def test_of_two_equals_whose_pre_votes_cross_the_later_name_goes_first(rival, last_index, term):
     node = node_of(1, term=1, voters=("n0", "n1", "n2"))
     node.wake(LATE)
     node.step(rival, VoteRequest(2, True, last_index, 1), LATE)
-    node.step("n0", VoteReply(2, True, True), LATE)
+    node.step(rival, VoteReply(2, True, True), LATE)
     assert node.term == term
+
+
+def test_a_rival_is_asked_once_more_in_each_pre_vote_and_then_counts() -> None:
+    node, request = node_of(voters=FIVE), VoteRequest(1, True, 0, 0)
+    for now in (LATE, 2 * LATE):
+        node.wake(now)
+        for again in ([request], []):
+            node.step("n2", request, now)
+            node.ready()
+            node.step("n2", VoteReply(1, True, True), now)
+            assert sent(node.ready(), VoteRequest) == again
+    node.step("n3", VoteReply(1, True, True), 2 * LATE)
+    assert node.term == 1

@@ -308,15 +308,22 @@ def test_no_votes_are_waited_for_once_a_leader_was_heard(heard_at):
     assert prospects(node, 2_000) == [VoteReply(2, True, True)]
 
 
-def test_who_cannot_write_his_vote_forgets_a_silent_leader_and_stands_once_he_can() -> None:
+def test_a_stalled_vote_keeps_nobody_waiting_whose_leader_has_come_and_gone() -> None:
     node = node_of()
     node.step("n2", VoteRequest(1, False, 0, 0), 0)
-    node.step("n2", Heartbeat(1, 0, 0), 58_000)
-    node.wake(59_000)
-    assert (node.role, node.leader, node.deadline()) == (Role.FOLLOWER, None, NEVER)
-    node.vote_persisted(1, 60_000)
-    node.wake(60_000 + 3_000 + 1_000)
+    node.step("n2", Heartbeat(1, 0, 0), 10)
+    node.wake(LATE)
     assert node.role is Role.CANDIDATE
+    node.vote_persisted(1, LATE)
+    assert prospects(node, LATE) == [VoteReply(2, True, True)]
+
+
+def test_a_request_that_is_repeated_during_a_stall_does_not_lengthen_the_wait() -> None:
+    node = node_of()
+    for now in (0, 58_000):
+        node.step("n2", VoteRequest(1, False, 0, 0), now)
+    node.vote_persisted(1, 60_000)
+    assert node.deadline() == 60_000 + 3_000 + 1_000
 
 
 def test_a_vote_of_an_earlier_term_is_neither_waited_for_nor_taken_for_this_terms() -> None:
