@@ -53,6 +53,10 @@ class Txn:
         """Take the first branch only if the data was last set at or before `revision`."""
         return self._when(ops.CHECK_MZXID, path, revision)
 
+    def when_created_at(self, path: str, revision: int) -> Txn:
+        """Take the first branch only if the node has this `czxid`: it was not made anew since."""
+        return self._when(ops.CHECK_CZXID, path, revision)
+
     def when_held(self, path: str, token: int) -> Txn:
         """Take the first branch only if the token holds the lock at `path`."""
         return self._when(ops.CHECK_TOKEN, path, token)

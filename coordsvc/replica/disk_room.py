@@ -6,7 +6,8 @@ from typing import Final
 
 from coordsvc.base.ids import NodeId
 from coordsvc.base.vocabulary import ops
-from coordsvc.state.commands import Acquire, Create, Put, Set, Transaction, parse
+from coordsvc.state.commands import Acquire, Create, Put, Set, Transaction
+from coordsvc.state.parsing import parse
 
 _GROWING: Final = frozenset({ops.CREATE, ops.PUT, ops.SET, ops.ACQUIRE, ops.CREATE_ACL})
 

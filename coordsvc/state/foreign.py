@@ -22,14 +22,8 @@ from coordsvc.state.arguments import (
     read_version,
     take,
 )
-from coordsvc.state.commands import (
-    Create,
-    OpenSession,
-    Step,
-    parse_open_session,
-    parse_serials,
-    parse_step,
-)
+from coordsvc.state.commands import Create, OpenSession, Step
+from coordsvc.state.parsing import parse_open_session, parse_serials, parse_step
 from coordsvc.state.sessions import SessionTable
 from coordsvc.state.tree import Tree
 from coordsvc.state.turn import Outcome, Turn

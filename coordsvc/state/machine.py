@@ -17,14 +17,11 @@ from coordsvc.state.commands import (
     Close,
     Command,
     EndSession,
-    EntryParts,
     ExpireSession,
     OpenSession,
     Release,
     Tick,
     Transaction,
-    parse,
-    read_entry,
 )
 from coordsvc.state.digest import Digest, MixedDigest
 from coordsvc.state.digest_packed import PackedDigest
@@ -33,6 +30,7 @@ from coordsvc.state.expiry import Expiry
 from coordsvc.state.foreign import ForeignRunner, sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import LockTable
+from coordsvc.state.parsing import EntryParts, parse, read_entry
 from coordsvc.state.quick import ShortWays
 from coordsvc.state.replies import NOTHING
 from coordsvc.state.results import Applied

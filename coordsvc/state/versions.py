@@ -20,7 +20,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 8
+NEWEST: Final = 9
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
@@ -28,6 +28,7 @@ AS_ANYTHING: Final = 5
 DELETES_ARE_SHORT: Final = 6
 ENDINGS_ARE_SHORT: Final = 7
 PARENTS_ARE_BOUNDED: Final = 8
+CZXID_IS_CHECKED: Final = 9
 
 HISTORY: Final = {
     1: "the first one",
@@ -38,6 +39,7 @@ HISTORY: Final = {
     6: "DELETE_NODES_MAX is 10,000: with ten times as many, a leader was silent for too long",
     7: "a session with more than EPHEMERALS_AT_ONCE_MAX ephemerals takes several entries to end",
     8: "a transaction makes no missing parents beyond CHANGES_WITH_PARENTS_MAX changes",
+    9: "CHECK_CZXID, a condition that tells a node from a later one of its name",
 }
 """What each version brought."""
 

@@ -9,6 +9,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.acl import READ
 from coordsvc.state.arguments import Guards
 from coordsvc.state.commands import (
+    CheckCzxid,
     CheckData,
     CheckExists,
     CheckMzxid,
@@ -42,6 +43,7 @@ class Writes:
             CheckToken: self._check_token,
             CheckData: self._check_data,
             CheckMzxid: self._check_mzxid,
+            CheckCzxid: self._check_czxid,
         }
 
     def run(self, turn: Turn, step: Step) -> Outcome:
@@ -129,4 +131,11 @@ class Writes:
         if node is not None and node.acl is not None and not turn.may(node.acl, READ):
             return codes.DENIED, None
         holds = node is not None and node.mzxid <= step.revision
+        return (codes.OK if holds else codes.CONDITION_FAILED), None
+
+    def _check_czxid(self, _turn: Turn, step: Command) -> Outcome:
+        """Like being there, this says nothing of the data: it takes no right to read."""
+        assert isinstance(step, CheckCzxid)
+        node = self._tree.nodes.get(step.path)
+        holds = node is not None and node.czxid == step.revision
         return (codes.OK if holds else codes.CONDITION_FAILED), None

@@ -44,6 +44,7 @@ from tests.samples import (
     story_v6,
     story_v7,
     story_v8,
+    story_v9,
 )
 from tests.samples.views import meta_view, plain, view
 
@@ -59,6 +60,7 @@ STORIES = {
     "v6": (story_v6.story, 6),
     "v7": (story_v7.story, 21),
     "v8": (story_v8.story, 5),
+    "v9": (story_v9.story, 8),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

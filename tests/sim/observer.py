@@ -14,8 +14,9 @@ from coordsvc.replica.applying import Apply, Skip
 from coordsvc.replica.codec import decode_entries
 from coordsvc.replica.effects import Effects, Write
 from coordsvc.replica.replica import Recovered, Replica
-from coordsvc.state.commands import MalformedCommand, read_entry
+from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.parsing import read_entry
 from coordsvc.state.results import Applied
 from tests.sim.checkers.exactly_once import ExactlyOnceChecker
 from tests.sim.checkers.locks import LockTableChecker

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import AsyncIterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from types import TracebackType
 from typing import Self, TypeAlias, cast
 
@@ -22,13 +22,12 @@ from coordsvc_client.errors import (
     QuotaExceeded,
     Timeout,
     TooLarge,
-    TransactionFailed,
     error_for,
 )
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
-from coordsvc_client.recipes.parting import leave, take_back_own, was_set_since
-from coordsvc_client.transaction import Txn, TxnResult
+from coordsvc_client.recipes.parting import leave, take_back_own
+from coordsvc_client.wire import codes, ops
 
 PAUSE_S = 0.5
 """Before another attempt to come back, when one has failed."""
@@ -94,7 +93,6 @@ class Membership:
         self._is_entered = False
         self._node: Node | None = None
         self._last_name: str | None = None
-        self._setting = asyncio.Lock()
         self._session_changed = asyncio.Event()
         self._keeper: asyncio.Task[None] | None = None
 
@@ -105,17 +103,15 @@ class Membership:
         return self._last_name
 
     async def set(self, data: MemberData) -> None:
-        """Announce something else, after earlier calls. What is too large changes nothing."""
+        """Announce something else. What is too large leaves the member as it was."""
         self._data = wanted = encode_member(data)
-        async with self._setting:  # each begins with the revision of the one before
-            await self._set(wanted)
-
-    async def _set(self, wanted: bytes) -> None:
         node = self._node
         if node is None or node.owner != self._client.session:
             return  # coming back announces it
         try:
-            written = await _set_own(self._client, node, wanted)
+            await _set_own(self._client, node, wanted)
+        except NoNode:
+            pass
         except TooLarge:
             self._give_up(wanted)
             raise
@@ -123,8 +119,7 @@ class Membership:
             if node.owner == self._client.session:
                 raise
         else:
-            if written is not None and self._node is node:
-                self._node, self._accepted = written, wanted
+            self._accepted = wanted
 
     def _give_up(self, data: bytes) -> None:
         """Do not try to come back with what no server takes."""
@@ -224,12 +219,12 @@ class Membership:
         before = self._node
         try:
             present = await self._client.get(path)
+            if before is None or present.czxid != before.czxid:
+                return False
         except NoNode:
             return True
-        if before is None or present.czxid != before.czxid:
-            return False
-        txn = self._client.txn().when_unchanged_since(path, present.mzxid).delete(path)
-        return (await _commit(txn, path)).succeeded
+        await leave(self._client, present)
+        return True
 
     async def _outlast(self, path: str) -> None:
         """Wait until the name is free: who has it may be this program before it was killed.
@@ -273,26 +268,21 @@ class Membership:
                 told = None
 
 
-async def _set_own(client: TreeClient, node: Node, data: bytes) -> Node | None:
-    """Set the data of this very node; None if it is gone, whatever has taken its place."""
-    path = node.path
-    while True:
-        txn = client.txn().when_unchanged_since(path, node.mzxid).set(path, data)
-        done = await _commit(txn, path)
-        if done.succeeded:
-            return Node(path, data, cast("Stat", done.results[0]))
-        present = await client.exists(path)
-        if present is None or not was_set_since(node, present):
-            return None
-        node = replace(node, stat=present)
-
-
-async def _commit(txn: Txn, path: str) -> TxnResult:
-    """Commit one write under a condition; raise what the write would by itself."""
+async def _set_own(client: TreeClient, node: Node, data: bytes) -> None:
+    """Set the data of this very node; raise as `set` does, also `NoNode` for a later one."""
+    inner = client.chroot.inner(node.path)
+    check, change = [ops.CHECK_CZXID, inner, node.czxid], [ops.SET, inner, data, -1, []]
     try:
-        return await txn.commit()
-    except TransactionFailed as error:
-        raise error_for(error.code, path=path) from None
+        _, value = await client.request(ops.TXN, ([check], [change], []), path=node.path)
+    except CoordError as error:
+        if error.code != codes.MALFORMED:
+            raise
+        await client.set(node.path, data)  # a cluster before version 9 of the state machine
+        return
+    _, outcomes = cast("tuple[bool, list[tuple[int, object]]]", value)
+    code, text = outcomes[0] if outcomes else (codes.NO_NODE, "")
+    if code != codes.OK:
+        raise error_for(code, text, path=node.path)
 
 
 def _report(error: CoordError) -> None:

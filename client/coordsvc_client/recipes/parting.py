@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable
-from dataclasses import replace
-from typing import cast
 
 from coordsvc_client.client import TreeClient
-from coordsvc_client.model import Fence, Node, Stat, stat_of
+from coordsvc_client.model import Fence, Node
 from coordsvc_client.requests import Done, ignore
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
@@ -20,52 +17,46 @@ def take_back(client: TreeClient, path: str, *, guard: Fence) -> None:
 
     What is asked later is done later. If the session ends before, the node has gone with it.
     """
+    if client.is_closed:
+        return
     inner = client.chroot.inner
     guards = [[inner(guard.path), guard.token]]
-    _ask(client, ops.DELETE, (inner(path), -1, False, guards), ignore)
+    client.submit(ops.DELETE, (inner(path), -1, False, guards), ignore, timeout_ms=NEVER)
 
 
-def take_back_unchanged(client: TreeClient, node: Node, done: Done = ignore) -> None:
+def take_back_unchanged(client: TreeClient, node: Node) -> None:
     """Delete a node as `take_back` does, unless it was set or made anew since."""
+    if not client.is_closed:
+        path = client.chroot.inner(node.path)
+        check, delete = [ops.CHECK_MZXID, path, node.mzxid], [ops.DELETE, path, -1, False, []]
+        client.submit(ops.TXN, ([check], [delete], []), ignore, timeout_ms=NEVER)
+
+
+def take_back_own(client: TreeClient, node: Node, done: Done = ignore) -> None:
+    """Delete a node as `take_back` does, but not a later one of its name.
+
+    A cluster before version 9 of the state machine cannot tell them apart.
+    """
     path = client.chroot.inner(node.path)
-    check, delete = [ops.CHECK_MZXID, path, node.mzxid], [ops.DELETE, path, -1, False, []]
-    _ask(client, ops.TXN, ([check], [delete], []), done)
+    delete: tuple[object, ...] = (path, -1, False, [])
 
-
-def take_back_own(client: TreeClient, node: Node, over: Callable[[], None] = lambda: None) -> None:
-    """Delete a node as `take_back` does, even if it was set; not one that has taken its place."""
-
-    def tried(code: int, _revision: int, value: object) -> None:
-        if code == codes.OK and not cast("tuple[bool, object]", value)[0]:
-            _ask(client, ops.STAT, (client.chroot.inner(node.path),), looked)
+    def answered(code: int, revision: int, value: object) -> None:
+        if code == codes.MALFORMED and not client.is_closed:
+            client.submit(ops.DELETE, delete, done, timeout_ms=NEVER)
         else:
-            over()
+            done(code, revision, value)
 
-    def looked(code: int, _revision: int, value: object) -> None:
-        if code == codes.OK and was_set_since(node, stat := stat_of(value)):
-            take_back_own(client, replace(node, stat=stat), over)
-        else:
-            over()
-
-    take_back_unchanged(client, node, tried)
-
-
-def was_set_since(node: Node, present: Stat) -> bool:
-    """Tell whether `present` is of this very node, with later data."""
-    return present.czxid == node.czxid and present.mzxid > node.mzxid
+    if not client.is_closed:
+        check = [ops.CHECK_CZXID, path, node.czxid]
+        client.submit(ops.TXN, ([check], [[ops.DELETE, *delete]], []), answered, timeout_ms=NEVER)
 
 
 async def leave(client: TreeClient, node: Node) -> None:
     """Delete a node as `take_back_own` does; wait for that, but no longer than for any call."""
+    if client.is_closed:
+        return
     gone = asyncio.Event()
-    take_back_own(client, node, gone.set)
+    take_back_own(client, node, lambda _code, _revision, _value: gone.set())
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(client.timeout_ms / 1000):
             await gone.wait()
-
-
-def _ask(client: TreeClient, op: int, args: tuple[object, ...], done: Done) -> None:
-    if client.is_closed:
-        done(codes.SESSION_EXPIRED, 0, None)
-    else:
-        client.submit(op, args, done, timeout_ms=NEVER)

@@ -48,6 +48,7 @@ CHECK_EXISTS: Final = 17  # path, exists        is there (true) or is not (false
 CHECK_TOKEN: Final = 18  # path, token          the token holds the lock at path
 CHECK_DATA: Final = 19  # path, data            holds exactly these bytes
 CHECK_MZXID: Final = 20  # path, revision       was last modified at or before this revision
+CHECK_CZXID: Final = 21  # path, revision       was created at this revision
 # A guard of a single write is a CHECK_TOKEN without its number: [path, token].
 
 # Reads.

@@ -37,9 +37,9 @@ from coordsvc.replica.health import DIFFERS
 from coordsvc.replica.ports import Client
 from coordsvc.replica.reads import is_served_at_once
 from coordsvc.state.acl import READ, Who, who_at
-from coordsvc.state.commands import validate
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.foreign import fault_of
+from coordsvc.state.parsing import validate
 from coordsvc.state.plain import is_plain
 from coordsvc.state.results import Applied
 from coordsvc.watch.table import without_data

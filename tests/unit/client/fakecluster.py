@@ -262,7 +262,10 @@ class FakeCluster:
 
     def do_txn(self, session, conditions, then, otherwise):
         for op, path, *args in conditions:
-            if op == ops.CHECK_MZXID and (path not in self.tree or self.tree[path][1][1] > args[0]):
+            stat = self.tree[path][1] if path in self.tree else None
+            if op == ops.CHECK_MZXID and (stat is None or stat[1] > args[0]):
+                return codes.OK, [False, []]
+            if op == ops.CHECK_CZXID and (stat is None or stat[0] != args[0]):
                 return codes.OK, [False, []]
         results = []
         for op, *args in then:

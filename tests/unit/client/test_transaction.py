@@ -15,7 +15,7 @@ async def test_conditions_choose_the_branch_and_every_operation_has_its_layout()
 
     txn = Txn(send, Chroot("/c"))
     txn.when_version("/a", 3).when_exists("/a").when_data("/a", "x")
-    txn.when_unchanged_since("/a", 7).when_held("/l", 8)
+    txn.when_unchanged_since("/a", 7).when_created_at("/a", 5).when_held("/l", 8)
     txn.create("/a", "x", ttl=2).put("/b", None, parents=True).set("/b", b"y", version=1)
     txn.delete("/b", recursive=True).check("/a", version=2)
     result = await txn.otherwise().check_held("/l", 8).commit()
@@ -27,6 +27,7 @@ async def test_conditions_choose_the_branch_and_every_operation_has_its_layout()
                 [ops.CHECK_EXISTS, "/c/a", True],
                 [ops.CHECK_DATA, "/c/a", b"x"],
                 [ops.CHECK_MZXID, "/c/a", 7],
+                [ops.CHECK_CZXID, "/c/a", 5],
                 [ops.CHECK_TOKEN, "/c/l", 8],
             ],
             [

@@ -6,8 +6,8 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.acl import ADMIN, CREATE, DELETE, READ, WRITE
 from coordsvc.state.arguments import MalformedCommand
-from coordsvc.state.commands import validate
 from coordsvc.state.foreign import fault_of, parse
+from coordsvc.state.parsing import validate
 from coordsvc.state.znode import STAT_AVERSION
 
 ANN, BOB = ["digest", "ann:x"], ["digest", "bob:x"]

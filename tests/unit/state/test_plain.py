@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import plain, versions
-from coordsvc.state.commands import parse, parse_serials, validate
+from coordsvc.state.parsing import parse, parse_serials, validate
 
 PLAIN = [
     [ops.CREATE, 5, 3, "/a", b"x", ops.EPHEMERAL, False, True, 0, []],

@@ -65,6 +65,7 @@ def test_a_failing_operation_undoes_the_branch_and_leaves_no_trace(cell, canonic
 def test_conditions_choose_the_branch(cell):
     session = cell.open()
     cell.create(session, "/a", b"x")
+    czxid = cell.machine.revision
     mzxid = cell.set(session, "/a", b"y").revision
     token = cell.acquire(session, "/l").revision
     for condition, holds in [
@@ -83,6 +84,10 @@ def test_conditions_choose_the_branch(cell):
         ([ops.CHECK_MZXID, "/a", mzxid], True),
         ([ops.CHECK_MZXID, "/a", mzxid - 1], False),
         ([ops.CHECK_MZXID, "/none", mzxid], False),
+        ([ops.CHECK_CZXID, "/a", czxid], True),
+        ([ops.CHECK_CZXID, "/a", czxid - 1], False),
+        ([ops.CHECK_CZXID, "/a", mzxid], False),
+        ([ops.CHECK_CZXID, "/none", czxid], False),
     ]:
         put = [ops.PUT, "/yes", b"", False, []]
         applied = cell.txn(session, [condition], [put], [[ops.PUT, "/no", b"", False, []]])

@@ -8,8 +8,8 @@ from coordsvc.base.errors import VersionUnknown
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.codec import internal_command
 from coordsvc.state import versions
-from coordsvc.state.commands import validate
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.parsing import validate
 
 
 @pytest.fixture
@@ -146,3 +146,11 @@ def test_from_version_2_on_the_number_of_nodes_is_bounded(cell, make_cell, monke
     twin = make_cell(StateMachine.restore(cell.image()))
     twin.serials = cell.serials
     assert twin.create(session, "/e").code == codes.TOO_MANY, "also after a restart"
+
+
+@pytest.mark.parametrize(("version", "code"), [(8, codes.MALFORMED), (9, codes.OK)])
+def test_version_9_brought_the_condition_on_the_creation(cell, version, code):
+    raise_to(cell, version)
+    conditions = [[ops.CHECK_CZXID, "/", 0]]
+    assert validate([ops.TXN, 1, 1, conditions, [], []], version)[0] == code
+    assert cell.txn(cell.open(), conditions, []).code == code

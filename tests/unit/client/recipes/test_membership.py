@@ -427,7 +427,7 @@ async def test_an_announcement_that_is_refused_raises_what_a_plain_write_would()
     cluster = FakeCluster()
     async with await cluster.connect() as c, c.join("/web") as me:
         cluster.do_set = lambda *_: (codes.QUOTA_EXCEEDED, None)
-        with pytest.raises(QuotaExceeded):
+        with pytest.raises(QuotaExceeded, match="/web/"):
             await me.set(b"more")
 
 
@@ -443,3 +443,14 @@ async def test_who_leaves_while_he_announces_something_else_has_left():
         before = len(cluster.applied)
         await me.set(b"for the next time")
         assert len(cluster.applied) == before
+
+
+@virtual
+async def test_a_cluster_that_does_not_know_the_condition_yet_is_asked_without_it():
+    cluster = FakeCluster()
+    cluster.do_txn = lambda *_: (codes.MALFORMED, "an operation that has no place there")
+    async with await cluster.connect(chroot="/app") as c:
+        async with c.join("/web", name="me") as me:
+            await me.set(b"new")
+            assert cluster.tree["/app/web/me"][0] == b"new"
+        assert "/app/web/me" not in cluster.tree

@@ -1,7 +1,6 @@
 import asyncio
 
-from coordsvc_client.recipes.parting import leave, take_back, take_back_unchanged
-from coordsvc_client.wire import ops
+from coordsvc_client.recipes.parting import leave, take_back, take_back_own, take_back_unchanged
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -45,7 +44,7 @@ async def test_with_a_closed_client_there_is_nothing_to_take_back():
     await c.close()
     async with asyncio.timeout(0.1):
         await leave(c, node)
-    take_back_unchanged(c, node)
+    take_back_own(c, node)
     assert not c.link.conversation.requests.open
 
 
@@ -65,16 +64,12 @@ async def test_a_node_that_was_made_anew_is_not_taken_back():
 
 
 @virtual
-async def test_an_own_node_is_taken_back_although_it_is_set_again_and_again():
-    cluster, sets = FakeCluster(), [b"1", b"2", b"3"]
-
-    def set_before(pipe, request):
-        if request[0] == ops.TXN and sets:
-            cluster.revision += 1
-            cluster.do_set(pipe.session, "/app/me", sets.pop(), -1, [])
-
+async def test_an_own_node_is_taken_back_by_one_request_although_it_was_set():
+    cluster = FakeCluster()
     async with await cluster.connect(chroot="/app") as c:
         node = await c.create("/me", parents=True)
-        cluster.intercept = set_before
+        await c.set("/me", b"since")
+        take_back_own(c, node)
+        await c.create("/me", b"the next")
         await leave(c, node)
-        assert (sets, "/app/me" in cluster.tree) == ([], False)
+        assert cluster.tree["/app/me"][0] == b"the next"

@@ -20,6 +20,7 @@ OPERATIONS = {
     "CHECK_TOKEN": 18,
     "CHECK_DATA": 19,
     "CHECK_MZXID": 20,
+    "CHECK_CZXID": 21,
     "GET": 32,
     "STAT": 33,
     "CHILDREN": 34,

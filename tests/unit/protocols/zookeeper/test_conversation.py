@@ -9,8 +9,8 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX, Reader, pack_buffer, pack_frame
 from coordsvc.state import foreign
-from coordsvc.state.commands import parse, read_entry
 from coordsvc.state.events import Event
+from coordsvc.state.parsing import parse, read_entry
 
 ANY_OP = [*numbers.OP_NAMES, -10, 20, 0, 99]
 
