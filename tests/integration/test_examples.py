@@ -21,6 +21,18 @@ from tests.unit.client.virtual_loop import virtual
 
 pytestmark = pytest.mark.integration
 EXAMPLES = ROOT / "examples"
+FREEZING = f"""
+import itertools, runpy, signal, sys, time
+lines, sleep = itertools.count(1), time.sleep
+def compute(seconds):
+    sleep(seconds)
+    if seconds == {COMPUTE_S} and next(lines) == 2:
+        signal.raise_signal(signal.SIGSTOP)
+time.sleep = compute
+del sys.argv[0]
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
+"""Runs the fenced job, frozen just before it writes its second line."""
 
 
 def test_shards_are_shared_out_evenly_and_completely():
@@ -109,18 +121,16 @@ def test_what_a_frozen_holder_sends_late_is_refused(shared_cluster, tmp_path):
     env = environment(shared_cluster, chroot="/fenced")
     holds = "working with token "
     with programs() as started:
-        first = Program(sys.executable, script, place, env=env)
+        first = Program(sys.executable, "-c", FREEZING, script, place, env=env)
         started.append(first)
         old = int(first.wait_for(holds).removeprefix(holds))
         second = Program(sys.executable, script, place, env=env)
         started.append(second)
 
-        wait_for_line(storage, old)
-        time.sleep(COMPUTE_S / 3)  # it is at the next line now, and not between two
-        first.send(signal.SIGSTOP)
         new = int(second.wait_for(holds).removeprefix(holds))
         assert new > old
         wait_for_line(storage, new)
+        assert storage.lines()[0][0] == old
         first.send(signal.SIGCONT)
         # The thread and the loop wake at the same time.
         said = {first.wait_for("refused", "stopped") for _ in range(2)}

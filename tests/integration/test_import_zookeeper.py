@@ -103,6 +103,7 @@ def test_a_tree_is_taken_over_whole(source, target, clients):
     there.delete("/one/deep/q-0000000004")
     code, report, err = finish(start(source, target, "/one", "--auth", f"digest:{SUPER}"))
     assert code == 0, err
+    here.sync("/one")
     assert content(here, "/one") == content(there, "/one")
     assert report["created"] == 10
     assert set(report["not_carried"]) == {"ephemeral"}
@@ -158,6 +159,7 @@ def test_changes_are_carried_until_the_cut_over(source, target, clients):
     process.stdout.close()
     process.stderr.close()
     assert process.returncode == 0
+    here.sync("/three")
     assert content(here, "/three") == content(there, "/three")
     assert report["complete"]
     assert report["deleted"] >= 50

@@ -87,6 +87,7 @@ async def test_a_running_cluster_comes_to_speak_tls_without_an_outage(tmp_path):
     pair = signed(tmp_path, ca, "member", "/CN=member")
     with Cluster(tmp_path / "nodes") as cluster:
         async with connect(cluster.endpoints) as client:
+            await until(lambda: len(links_of(cluster, "n1")) >= 2)
             writer = Writer(client)
             writing = asyncio.create_task(writer.write())
             for step in ("optional", "required"):

@@ -182,6 +182,6 @@ def test_a_damaged_node_says_where_and_is_inspected_and_rebuilt(tmp_path):
         cluster.restart(victim)
         cluster.leader()
         until = time.monotonic() + WAIT_S
-        while cluster.http(victim, "/v1/tree/d/2") is None:
+        while (cluster.http(victim, "/v1/tree/d/2?data") or {}).get("value") != "x" * 50:
             assert time.monotonic() < until
             time.sleep(0.1)

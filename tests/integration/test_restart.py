@@ -39,7 +39,11 @@ async def test_a_rolling_restart_under_load_loses_no_session_and_no_write(tmp_pa
                 outages.append(load.prober.longest_since(asked_at))
             report = await load.finish()
         log = cluster.nodes[first].plan.log_path.read_text()
-        snapshots = list((tmp_path / "nodes").glob("*/snapshots/*.snap"))
+        for _ in range(100):  # a node that is just done with a third removes the oldest next
+            snapshots = list((tmp_path / "nodes").glob("*/snapshots/*.snap"))
+            if len(snapshots) == 2 * len(cluster.nodes):
+                break
+            await asyncio.sleep(0.1)
     print(*report, f"outages of orderly stops: {outages}", sep="\n")
     assert "leadership handed over" in log
     assert max(outages) < HAND_OVER_OUTAGE_S_MAX

@@ -63,6 +63,10 @@ def until(holds, what):
         time.sleep(0.05)
 
 
+def value_at(cluster, name, path):
+    return (cluster.http(name, f"/v1/tree{path}?data") or {}).get("value")
+
+
 def version_of(client):
     return int(lines_of(client)[-1].removeprefix("version="), 16)
 
@@ -144,12 +148,13 @@ def test_without_a_quorum_a_node_serves_reads_to_those_who_ask_for_them(tmp_path
         writer = KazooClient(cluster.plans[0].client_address)
         writer.start(timeout=10)
         writer.create("/a", b"1")
-        for plan in cluster.plans[1:]:
-            until(lambda plan=plan: cluster.http(plan.name, "/v1/tree/a?data"), "it is not there")
+        for name in cluster.nodes:
+            until(lambda name=name: value_at(cluster, name, "/a") == "1", "it is not there")
         writer.stop()
         writer.close()
-        cluster.kill("n2")
-        cluster.kill("n3")
+        leader = cluster.leader()
+        for name in sorted(("n2", "n3"), key=leader.__eq__):  # last, or n1 could be elected
+            cluster.kill(name)
         alone = cluster.plans[0]
         until(lambda: said(alone, b"isro") == "ro", "it still knows a leader")
         assert "Mode: read-only\n" in said(alone, b"srvr")

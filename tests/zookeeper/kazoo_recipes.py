@@ -358,6 +358,7 @@ def transaction(one: KazooClient, two: KazooClient, path: str) -> Iterator[None]
 def retries(one: KazooClient, two: KazooClient, path: str) -> Iterator[None]:
     attempt = KazooRetry(max_tries=-1, delay=0.05, max_delay=0.5)
     attempt(one.ensure_path, path)
+    two.sync(path)
     yield
     attempt(one.set, path, b"through")
     assert attempt(two.get, path)[0] in (b"", b"through")
