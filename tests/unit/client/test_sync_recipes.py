@@ -10,6 +10,9 @@ from coordsvc_client import LockLost, LockNotAcquired, sync
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import SESSION, STAT
 
+DELETE_ME = [ops.DELETE, "/g/me", -1, False, []]
+TAKEN_BACK = (codes.OK, [True, [[codes.OK, 1]]])
+
 
 def test_a_lock_is_held_and_its_loss_is_told_but_does_not_stop_the_body(server):
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
@@ -157,7 +160,7 @@ def test_a_lost_lock_is_given_back_when_its_body_has_ended(server):
 
 def test_an_interruption_just_when_a_member_has_joined_takes_it_back(server):
     server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
-    server.answers |= {ops.DELETE: (codes.OK, 1), ops.STAT: (codes.NO_NODE, None)}
+    server.answers |= {ops.TXN: TAKEN_BACK, ops.STAT: (codes.NO_NODE, None)}
     with sync.connect(server.endpoint) as c:
         call = c._thread.call
 
@@ -170,12 +173,12 @@ def test_an_interruption_just_when_a_member_has_joined_takes_it_back(server):
             pytest.fail("it was interrupted before")
         c._thread.call = call
         assert c.exists("/") is None
-        assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]
+        assert [then for _, then, _ in server.asked(ops.TXN)] == [[DELETE_ME]]
 
 
 def test_so_does_one_just_before_it_leaves(server, monkeypatch):
     server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
-    server.answers |= {ops.DELETE: (codes.OK, 1), ops.STAT: (codes.NO_NODE, None)}
+    server.answers |= {ops.TXN: TAKEN_BACK, ops.STAT: (codes.NO_NODE, None)}
 
     def interrupted(coroutine):
         coroutine.close()
@@ -185,12 +188,12 @@ def test_so_does_one_just_before_it_leaves(server, monkeypatch):
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt), c.join("/g"):
             patch.setattr(c._thread, "finish", interrupted)
         assert c.exists("/") is None
-        assert [path for path, *_ in server.asked(ops.DELETE)] == ["/g/me"]
+        assert [then for _, then, _ in server.asked(ops.TXN)] == [[DELETE_ME]]
 
 
 def test_a_member_that_was_interrupted_may_try_again_before_that_has_had_its_effect(server):
     server.answers[ops.CREATE] = (codes.OK, ["/g/me", [*STAT[:8], SESSION, *STAT[9:]]])
-    server.answers[ops.DELETE] = (codes.OK, 1)
+    server.answers[ops.TXN] = TAKEN_BACK
 
     async def twice(joined):
         first = asyncio.ensure_future(joined._enter())
