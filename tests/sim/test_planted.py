@@ -17,7 +17,6 @@ pytestmark = [pytest.mark.sim, pytest.mark.slow]
 Plant = Callable[[pytest.MonkeyPatch], None]
 
 CRASHES: Final = ("crash machine", "crash", "transfer", "slow disk")
-PARTITIONS: Final = ("partition", "isolate", "one-way", "clog", "flap")
 MESSAGES: Final = ("delay messages", "repeat messages", "lose messages")
 
 
@@ -44,17 +43,19 @@ PLANTED: Final = (
     Planted(plants.vote_not_kept, Tuning(nodes=3, kinds=("crash machine", "transfer", "isolate"))),
     Planted(
         plants.read_without_a_quorum,
-        Tuning(nodes=3, kinds=PARTITIONS, workloads=("register", "counter")),
+        Tuning(nodes=3, kinds=("isolate",), workloads=("register", "counter")),
+        seeds=150,  # one in twenty finds it
     ),
     Planted(
         plants.read_under_a_lease_nobody_gave,
-        Tuning(nodes=3, kinds=PARTITIONS, workloads=("register", "counter"), lease_reads=True),
+        Tuning(nodes=3, kinds=("isolate",), workloads=("register", "counter"), lease_reads=True),
+        seeds=150,
     ),
     Planted(
         plants.read_before_the_term_has_committed,
         Tuning(
             nodes=3,
-            kinds=("slow disk", "transfer", "crash", "clog"),
+            kinds=("slow disk", "transfer", "delay messages"),
             workloads=("register", "counter"),
         ),
         seeds=400,
@@ -163,6 +164,7 @@ PLANTED: Final = (
     Planted(
         plants.member_with_an_empty_folder_votes,
         Tuning(nodes=3, kinds=("flip log", "misdirect", "isolate", "partition", "transfer")),
+        seeds=300,  # one in fifty finds it
     ),
     Planted(plants.time_leaps_with_the_calendar, Tuning(kinds=("jump",))),
     Planted(plants.node_goes_before_its_time, Tuning(workloads=("mortal",))),
@@ -175,16 +177,13 @@ PLANTED: Final = (
 LAST_FOUND_BY: Final[dict[Plant, int]] = {
     plants.acknowledged_before_the_sync: 78,
     plants.vote_not_kept: 13,
-    plants.read_without_a_quorum: 32,
-    plants.read_under_a_lease_nobody_gave: 32,
-    plants.read_before_the_term_has_committed: 49,
-    plants.old_entry_committed_by_counting: 23,
+    plants.read_before_the_term_has_committed: 15,
     plants.lease_counted_from_the_last_copy: 60,
     plants.session_of_a_read_not_named: 85,
     plants.learner_counted: 20,
     plants.failed_sync_believed: 27,
     plants.log_dropped_before_the_snapshot_is_there: 12,
-    plants.member_with_an_empty_folder_votes: 16,
+    plants.member_with_an_empty_folder_votes: 67,
 }
 """Seeds to try first, as `-s` prints them. One that is out of date only costs the search."""
 
