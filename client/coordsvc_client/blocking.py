@@ -191,6 +191,23 @@ class Connection:
             raise Unreachable(self._why())
         return in_order
 
+    def look_up(self, *, timeout_s: float) -> None:
+        """Begin to connect, and return when the name of the first server is looked up.
+
+        For who gives the server little time: a slow name server is not its fault.
+
+        Raises:
+            Unreachable: no name server answered in time.
+
+        """
+        until = clock_ms() + round(timeout_s * 1000)
+        self._prepare(clock_ms())
+        while self._dialer.is_looking_up and not self._dialer.fault:
+            if clock_ms() >= until:
+                raise Unreachable(self._why())
+            self.turn(until)
+            self._prepare(clock_ms())
+
     def open(self, *, timeout_s: float) -> None:
         """Return when a server has welcomed us, and so the session is open.
 
@@ -304,7 +321,9 @@ class Connection:
             self.turn(until)
 
     def _why(self) -> str:
-        return self._fault or self._dialer.fault or "no answer"
+        dialer = self._dialer
+        silent = f"{dialer.endpoint}: no name server answers" if dialer.is_looking_up else ""
+        return self._fault or dialer.fault or silent or "no answer"
 
     @property
     def state(self) -> State:

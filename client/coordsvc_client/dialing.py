@@ -151,6 +151,11 @@ class Dialer:
         """Note that the server proved useful: the next search starts without a pause."""
         self.rounds = 0
 
+    @property
+    def is_looking_up(self) -> bool:
+        """Whether the name of `endpoint` waits for a name server."""
+        return self._resolution is not None
+
     def interest(self) -> tuple[int, int] | None:
         """Return the descriptor and poll events to wait for, if any."""
         if self._socket is not None:

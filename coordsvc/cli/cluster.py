@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import ClassVar, Final
 
 import click
@@ -27,7 +29,8 @@ NODE_WAIT_S: Final = 2.0
 def status() -> None:
     """Show how each node of --endpoints is, as it says itself; exit 5 if none leads."""
     options = shared()
-    rows = [_status_of(options, endpoint) for endpoint in options.endpoints]
+    with ThreadPoolExecutor(len(options.endpoints)) as pool:
+        rows = list(pool.map(partial(_status_of, options), options.endpoints))
     columns = ("endpoint", "node", "role", "leader", "term", "applied_index", "sessions", "nodes")
     form = "table" if options.output == "text" else options.output
     output.print_rows(form, columns, rows)
@@ -43,6 +46,7 @@ def _status_of(options: Shared, endpoint: str) -> Fields:
     wait_s = min(options.timeout_s, NODE_WAIT_S)
     with replace(options, endpoints=(endpoint,)).reader() as connection:
         try:
+            connection.look_up(timeout_s=options.timeout_s)
             answer = connection.call(ops.STATUS, timeout_s=wait_s, consistency=ops.STALE)
         except BlockingError as error:
             return {"endpoint": endpoint, "role": "down", "error": str(error)}
@@ -65,14 +69,12 @@ def leader(context: click.Context) -> None:
     if context.invoked_subcommand is not None:
         return
     options = shared()
-    name, address = _leader_by(options)
+    name, address = _leader_by(options, options.timeout_s)
     if not name:  # who was removed, or is cut off, knows none; others may
         wait_s = min(options.timeout_s, NODE_WAIT_S)
         for endpoint in options.endpoints:
             with suppress(Failure):
-                name, address = _leader_by(
-                    replace(options, endpoints=(endpoint,), timeout_s=wait_s)
-                )
+                name, address = _leader_by(replace(options, endpoints=(endpoint,)), wait_s)
             if name:
                 break
     if not name:
@@ -83,10 +85,11 @@ def leader(context: click.Context) -> None:
         output.print_line(name)
 
 
-def _leader_by(options: Shared) -> tuple[str, str]:
+def _leader_by(options: Shared, wait_s: float) -> tuple[str, str]:
     """Return name and address of the leader, as the first node to welcome us knows them."""
     with options.reader() as connection, failures():
-        connection.open(timeout_s=options.timeout_s)
+        connection.look_up(timeout_s=options.timeout_s)
+        connection.open(timeout_s=wait_s)
         return connection.conversation.leader, connection.conversation.leader_address
 
 

@@ -83,10 +83,9 @@ def _read_all(options: Shared, endpoints: Sequence[str]) -> dict[str, Reading | 
 
 def _read(options: Shared, endpoint: str) -> Reading | str:
     """Return what the node at `endpoint` tells of itself, or why there is nothing."""
-    began = time.time()
     try:
         text, date = page(replace(options, http_endpoints=(endpoint,)), METRICS)
-        here = (began + time.time()) / 2
-        return checkup.read(text, parsedate_to_datetime(date).timestamp() - here)
+        # The date is written last: before it, looking the name up may have taken seconds.
+        return checkup.read(text, parsedate_to_datetime(date).timestamp() - time.time())
     except (Failure, ValueError) as failure:
         return str(failure).removeprefix(f"{UNASKED}: ")

@@ -1,4 +1,6 @@
 import json
+import socket
+import time
 from contextlib import closing
 
 import pytest
@@ -25,6 +27,20 @@ def test_status_shows_each_node_even_one_that_is_down(ctl, server, monkeypatch):
     assert result.exit_code == 0
     monkeypatch.setattr(cluster, "NODE_WAIT_S", wait_s)
     assert "leader" in ctl("status").stdout
+
+
+def test_a_slow_name_server_does_not_make_a_node_down(ctl, server, monkeypatch):
+    system = socket.getaddrinfo
+
+    def resolve(_host, port, *, flags=0, **more):
+        if flags & socket.AI_NUMERICHOST:
+            raise socket.gaierror
+        time.sleep(cluster.NODE_WAIT_S + 0.1)
+        return system("127.0.0.1", port, **more)
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    server.answers[ops.STATUS] = (codes.OK, [["role", "leader"]])
+    assert ctl("status", "--endpoints", server.endpoint.replace("127.0.0.1", "n1")).exit_code == 0
 
 
 def test_status_says_that_a_disk_is_full(ctl, server):

@@ -1,6 +1,7 @@
 import json
+import time
 from email.utils import formatdate
-from threading import Barrier
+from threading import Barrier, local
 
 import pytest
 
@@ -72,6 +73,21 @@ def test_those_that_do_not_answer_take_their_time_together(ctl, site, monkeypatc
     for endpoints in (every, "10.0.0.1:8181"):
         assert ctl("doctor", "--http-endpoints", endpoints).stdout.count("silence") == 2
     assert seen == [("10.0.0.1:8181",)] * 2  # nobody waits for the silent ones again
+
+
+def test_the_time_to_reach_a_node_is_not_laid_to_its_clock(ctl, site, monkeypatch):
+    _cluster, pages, _asked = site
+    pages["10.0.0.3:8181"] = METRICS.format(node="n3", alarm=0)
+    asker, began = local(), time.time()
+
+    def page(options, _path):
+        (endpoint,) = options.http_endpoints
+        asker.now = time.time() + (60 if endpoint == "10.0.0.2:8181" else 0)
+        return pages[endpoint], formatdate(asker.now, usegmt=True)
+
+    monkeypatch.setattr(time, "time", lambda: getattr(asker, "now", began))
+    monkeypatch.setattr(doctor, "page", page)
+    assert "they agree" in ctl("doctor", "--http-endpoints", "10.0.0.1:8181").stdout
 
 
 def test_something_that_is_wrong_is_exit_code_1(ctl, site):

@@ -61,6 +61,24 @@ def test_a_reader_with_nothing_due_waits_for_a_name_to_be_resolved(monkeypatch):
             over.set()
 
 
+def test_a_name_is_looked_up_in_a_time_of_its_own(server, monkeypatch):
+    over, system = threading.Event(), socket.getaddrinfo
+
+    def resolve(_host, port, *, flags=0, **more):
+        if flags & socket.AI_NUMERICHOST:
+            raise socket.gaierror
+        over.wait(WAIT_S)
+        return system("127.0.0.1", port, **more)
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    with Connection([server.endpoint.replace("127.0.0.1", "n1.test")]) as connection:
+        with pytest.raises(Unreachable, match=r"n1\.test:\d+: no name server answers"):
+            connection.look_up(timeout_s=0.05)
+        over.set()
+        connection.look_up(timeout_s=WAIT_S)
+        connection.open(timeout_s=WAIT_S)
+
+
 def test_a_write_opens_a_session_and_the_end_closes_it(server):
     server.answers[ops.PUT] = (codes.OK, [True, STAT])
     with Connection([server.endpoint], name="me") as connection:
