@@ -18,7 +18,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from coordsvc_client.claims import ClaimTable
-from coordsvc_client.greeting import SESSION_ENDERS, Greeting
+from coordsvc_client.greeting import HELLO_WAIT_MS, SESSION_ENDERS, Greeting, longer_wait_ms
 from coordsvc_client.lease import PINGS_PER_TIMEOUT, Lease
 from coordsvc_client.requests import MUTATION, Request, RequestQueue, ignore
 from coordsvc_client.silence import NEVER, SILENCE_MS, Silence
@@ -32,8 +32,6 @@ from coordsvc_client.wire.framing import (
     encode_frame,
 )
 
-HELLO_WAIT_MS: Final = 3_000
-"""A server that has not answered the greeting by then is given up."""
 REFUSALS_MAX: Final = 6
 """A request refused so often in a row on one connection makes the client go elsewhere."""
 
@@ -78,6 +76,7 @@ class Conversation:
         "_connected",
         "_failed",
         "_hello_at",
+        "_hello_wait_ms",
         "_make_password",
         "_may_send",
         "_out",
@@ -157,6 +156,7 @@ class Conversation:
         self._connected: bool = False
         self._may_send: bool = False
         self._hello_at = -1
+        self._hello_wait_ms = HELLO_WAIT_MS
         self._session_end = codes.OK
         self._failed: Exception | None = None  # what a callback raised
 
@@ -187,7 +187,7 @@ class Conversation:
 
         To open a session takes the whole cluster, and each attempt leaves one behind.
         """
-        return HELLO_WAIT_MS if self.session == 0 else self.silence.limit_ms
+        return self._hello_wait_ms if self.session == 0 else self.silence.limit_ms
 
     def begin(self, now: int, greeting: Greeting | None = None) -> None:
         """Greet: a connection is open. Or go on with one on which this was done already."""
@@ -377,6 +377,7 @@ class Conversation:
             self.session, self._password, self.lease.timeout_ms = mine
             self.silence.suit(self.lease.timeout_ms)
         self.welcomed = self._may_send = True
+        self._hello_wait_ms = HELLO_WAIT_MS
         self.calm_ms = 0
         self.cluster, self.node = cluster, node
         self.leader, self.leader_address = leader, address
@@ -444,7 +445,7 @@ class Conversation:
         """Return when to call `wake` at the latest."""
         due = self.requests.due
         if self._connected and not self.welcomed:
-            due = min(due, self._hello_at + HELLO_WAIT_MS)
+            due = min(due, self._hello_at + self._hello_wait_ms)
         elif self.welcomed:
             due = min(due, self.lease.ping_due(), self.lease.doubt_due() or NEVER)
         if self._connected:
@@ -470,7 +471,9 @@ class Conversation:
             self._knock()
         if self.welcomed:
             self._watch_over_connection(now)
-        elif self._connected and now >= self._hello_at + HELLO_WAIT_MS:
+        elif self._connected and now >= self._hello_at + self._hello_wait_ms:
+            if self.session == 0 and self.farewell is None:
+                self._hello_wait_ms = longer_wait_ms(self._hello_wait_ms, self.timeout_ms)
             self.farewell = Farewell(codes.TIMED_OUT, "the server did not answer the greeting")
         self.update_state(now)
 

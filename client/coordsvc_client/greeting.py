@@ -1,7 +1,8 @@
-"""The first words with a server that may take over from one that has fallen silent.
+"""The first words with a server: how long its answer is waited for, and what it means.
 
-They are exchanged beside the conversation, which goes on with the connection only if the server
-lets the session in: `Conversation.begin` then takes the greeting as said, and what came as heard.
+With one that may take over from a silent server they are exchanged beside the conversation, which
+goes on with the connection only if the session is let in: `Conversation.begin` then takes the
+greeting as said, and what came as heard.
 """
 
 from __future__ import annotations
@@ -14,6 +15,19 @@ from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode
 
 SESSION_ENDERS: Final = frozenset({codes.SESSION_EXPIRED, codes.BAD_PASSWORD})
 """A goodbye with one of these is true of every server: the session is lost for ever."""
+HELLO_WAIT_MS: Final = 3_000
+"""A server that has not answered the first greeting by then is given up."""
+HELLO_WAIT_MS_MAX: Final = 12_000
+"""Nor is any later one waited for longer: it may have gone where nobody is."""
+
+
+def longer_wait_ms(waited_ms: int, timeout_ms: int) -> int:
+    """Return how long to wait for a session of this timeout to open, after one wait in vain.
+
+    That takes a commit, and disks may be slow. The lease counts from the greeting, though: of a
+    session that opens later than this, too little would be left.
+    """
+    return max(HELLO_WAIT_MS, min(2 * waited_ms, timeout_ms * 3 // 4, HELLO_WAIT_MS_MAX))
 
 
 class Verdict(Enum):

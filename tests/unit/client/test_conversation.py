@@ -2,7 +2,8 @@
 
 import pytest
 
-from coordsvc_client.conversation import HELLO_WAIT_MS, REFUSALS_MAX, State
+from coordsvc_client.conversation import REFUSALS_MAX, State
+from coordsvc_client.greeting import HELLO_WAIT_MS
 from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, encode_frame
@@ -264,6 +265,39 @@ def test_a_greeting_without_an_answer_is_given_up():
     assert talk.conversation.farewell is None
     talk.conversation.wake(HELLO_WAIT_MS)
     assert talk.conversation.farewell is not None
+
+
+def waits_in_vain_ms(conversation, now):
+    """Greet four times without an answer; return how long each was waited for."""
+    waits = []
+    for _ in range(4):
+        conversation.begin(began := now)
+        while conversation.farewell is None:
+            conversation.wake(now := conversation.deadline())
+        conversation.end(now)
+        waits.append(now - began)
+    return waits
+
+
+@pytest.mark.parametrize(
+    ("timeout_ms", "waits"),
+    [
+        (2_000, [3_000] * 4),
+        (10_000, [3_000, 6_000, 7_500, 7_500]),
+        (600_000, [3_000, 6_000, 12_000, 12_000]),
+    ],
+)
+def test_a_session_that_is_slow_to_open_is_waited_for_longer_each_time(timeout_ms, waits):
+    assert waits_in_vain_ms(Talk(timeout_ms=timeout_ms).conversation, 0) == waits
+
+
+def test_a_session_that_was_slow_to_open_is_not_slow_to_look_for_a_server():
+    talk = Talk()
+    now = sum(waits_in_vain_ms(talk.conversation, 0))
+    talk.conversation.begin(now)
+    talk.welcome(now=now)
+    talk.conversation.end(now)
+    assert waits_in_vain_ms(talk.conversation, now) == [HELLO_WAIT_MS] * 4
 
 
 def test_a_ping_goes_out_first_and_its_silence_ends_the_connection(open_talk):

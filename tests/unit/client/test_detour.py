@@ -3,9 +3,9 @@ import socket
 
 import pytest
 
-from coordsvc_client.conversation import HELLO_WAIT_MS, Conversation
+from coordsvc_client.conversation import Conversation
 from coordsvc_client.detour import Detour
-from coordsvc_client.greeting import Verdict
+from coordsvc_client.greeting import HELLO_WAIT_MS, Verdict
 from coordsvc_client.wire import codes, ops
 
 
