@@ -40,6 +40,17 @@ async def test_a_user_has_nodes_and_locks_of_his_own(hosts):
         await bob.delete("/bobs")
 
 
+async def test_a_member_leaves_although_it_may_not_read_its_node(hosts):
+    async with connect(f"coord://{hosts}/") as client:
+        async with client.join("/unread", name="me"):
+            node = await client.get("/unread/me")
+            await client.set_acl(node.path, {"anyone": "w"})
+            same = await client.txn().when_created_at(node.path, node.czxid).commit()
+            other = await client.txn().when_created_at(node.path, node.czxid - 1).commit()
+            assert (same.succeeded, other.succeeded) == (True, False)
+        assert await client.children("/unread") == []
+
+
 def test_a_zookeeper_client_with_the_same_password_is_the_same_user(hosts):
     kazoo = pytest.importorskip("kazoo.client")
     with sync.connect(f"coord://ann:secret@{hosts}") as ann:

@@ -26,7 +26,7 @@ from coordsvc_client.errors import (
 )
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
-from coordsvc_client.recipes.parting import leave, take_back_own
+from coordsvc_client.recipes.parting import leave, take_back_own, taken_back
 from coordsvc_client.wire import codes, ops
 
 PAUSE_S = 0.5
@@ -76,7 +76,7 @@ class Membership:
 
     What keeps a member from coming back is told to the loop's exception handler, and it goes on
     trying. A member whose node is deleted stays away until its session is replaced, and leaves
-    alone whoever takes its name.
+    alone whoever takes its name (from version 9 of the state machine on).
     """
 
     def __init__(
@@ -190,16 +190,7 @@ class Membership:
 
     async def _create(self, path: str, data: bytes) -> Node:
         """Create the node. Whoever gives up before the answer comes is to leave none behind."""
-        creating = asyncio.ensure_future(
-            self._client.create(
-                path,
-                data,
-                ephemeral=True,
-                sequence=self._name is None,
-                parents=True,
-                timeout=ANSWER_S,
-            )
-        )
+        creating = asyncio.ensure_future(self._create_in_turn(path, data))
         answered: set[asyncio.Future[Node]] = set()
         try:
             answered, _ = await asyncio.wait({creating}, timeout=self._client.timeout_ms / 1000)
@@ -209,6 +200,12 @@ class Membership:
         if not answered:
             raise Timeout(path=path)
         return creating.result()
+
+    async def _create_in_turn(self, path: str, data: bytes) -> Node:
+        await taken_back(self._client, path)
+        return await self._client.create(
+            path, data, ephemeral=True, sequence=self._name is None, parents=True, timeout=ANSWER_S
+        )
 
     def _take_back(self, created: asyncio.Future[Node]) -> None:
         if not created.cancelled() and created.exception() is None:

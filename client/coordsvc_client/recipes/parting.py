@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from typing import Final
+from weakref import WeakKeyDictionary
 
 from coordsvc_client.client import TreeClient
 from coordsvc_client.model import Fence, Node
-from coordsvc_client.requests import Done, ignore
+from coordsvc_client.requests import ignore
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
+
+_under_way: Final = WeakKeyDictionary[TreeClient, dict[asyncio.Event, str]]()
+"""What `take_back_own` has not finished, with its path."""
 
 
 def take_back(client: TreeClient, path: str, *, guard: Fence) -> None:
@@ -32,31 +37,45 @@ def take_back_unchanged(client: TreeClient, node: Node) -> None:
         client.submit(ops.TXN, ([check], [delete], []), ignore, timeout_ms=NEVER)
 
 
-def take_back_own(client: TreeClient, node: Node, done: Done = ignore) -> None:
-    """Delete a node as `take_back` does, but not a later one of its name.
+def take_back_own(client: TreeClient, node: Node) -> asyncio.Event:
+    """Delete a node as `take_back` does, but not a later one of its name; return its being done.
 
-    A cluster before version 9 of the state machine cannot tell them apart.
+    A cluster before version 9 of the state machine cannot tell them apart, and is asked again
+    without the condition. What was asked meanwhile is done first there: see `taken_back`.
     """
+    done = asyncio.Event()
+    if client.is_closed:
+        done.set()
+        return done
+    under_way = _under_way.setdefault(client, {})
     path = client.chroot.inner(node.path)
     delete: tuple[object, ...] = (path, -1, False, [])
 
+    def finish(_code: int, _revision: int, _value: object) -> None:
+        del under_way[done]
+        done.set()
+
     def answered(code: int, revision: int, value: object) -> None:
         if code == codes.MALFORMED and not client.is_closed:
-            client.submit(ops.DELETE, delete, done, timeout_ms=NEVER)
+            client.submit(ops.DELETE, delete, finish, timeout_ms=NEVER)
         else:
-            done(code, revision, value)
+            finish(code, revision, value)
 
-    if not client.is_closed:
-        check = [ops.CHECK_CZXID, path, node.czxid]
-        client.submit(ops.TXN, ([check], [[ops.DELETE, *delete]], []), answered, timeout_ms=NEVER)
+    check = [ops.CHECK_CZXID, path, node.czxid]
+    client.submit(ops.TXN, ([check], [[ops.DELETE, *delete]], []), answered, timeout_ms=NEVER)
+    under_way[done] = node.path
+    return done
+
+
+async def taken_back(client: TreeClient, path: str) -> None:
+    """Return when `take_back_own` will delete nothing at `path` any more."""
+    for done in [done for done, at in _under_way.get(client, {}).items() if at == path]:
+        await done.wait()
 
 
 async def leave(client: TreeClient, node: Node) -> None:
     """Delete a node as `take_back_own` does; wait for that, but no longer than for any call."""
-    if client.is_closed:
-        return
-    gone = asyncio.Event()
-    take_back_own(client, node, lambda _code, _revision, _value: gone.set())
+    gone = take_back_own(client, node)
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(client.timeout_ms / 1000):
             await gone.wait()

@@ -454,3 +454,18 @@ async def test_a_cluster_that_does_not_know_the_condition_yet_is_asked_without_i
             await me.set(b"new")
             assert cluster.tree["/app/web/me"][0] == b"new"
         assert "/app/web/me" not in cluster.tree
+
+
+@virtual
+async def test_such_a_cluster_does_not_get_the_delete_after_the_next_create():
+    cluster = FakeCluster()
+    cluster.do_txn = lambda *_: (codes.MALFORMED, "an operation that has no place there")
+    async with await cluster.connect(timeout=2.0, timeout_ms=90_000) as c:
+        async with c.join("/web", name="me"):
+            await c.delete("/web/me")
+            cluster.down.add("n1")
+            cluster.drop()
+        cluster.down.clear()
+        async with c.join("/web", name="me"):
+            await asyncio.sleep(1)
+            assert "/web/me" in cluster.tree
