@@ -56,10 +56,12 @@ class Lock:
     Invariants: several holders are all shared; nobody waits who could be granted.
     """
 
-    __slots__ = ("free_at_ms", "holders", "queue")
+    __slots__ = ("free_at_ms", "holders", "queue", "waited")
 
     def __init__(self) -> None:
         self.holders: dict[Index, Claim] = {}
+        self.waited: dict[Index, int] | None = None
+        """By token, how many holders got it from the queue; any other's token is its request."""
         self.queue = NOBODY
         """Who waits, in order; `line_up` adds to it."""
         self.free_at_ms: Millis = 0
@@ -81,7 +83,39 @@ class Lock:
         """Let `claim`, which is admitted, hold the lock; its token is the revision."""
         claim.token = turn.revision
         claim.since_ms = turn.time_ms
+        self.hold(claim)
+
+    def hold(self, claim: Claim) -> None:
+        """Put `claim`, which has its token, among the holders."""
         self.holders[claim.request] = claim
+        if claim.token != claim.request:
+            if self.waited is None:
+                self.waited = {}
+            self.waited[claim.token] = self.waited.get(claim.token, 0) + 1
+
+    def remove(self, request: Index) -> Claim:
+        """Take a claim out, whether it holds or waits, and return it."""
+        claim = self.holders.pop(request, None)
+        if claim is None:
+            return self.queue.pop(request)
+        if claim.token != request:
+            assert self.waited is not None, "it was counted when it began to hold"
+            self.waited[claim.token] -= 1
+            if not self.waited[claim.token]:
+                del self.waited[claim.token]
+        return claim
+
+    def vacate(self) -> None:
+        """Take all holders out."""
+        self.holders.clear()
+        self.waited = None
+
+    def is_held_by(self, token: Index) -> bool:
+        """Tell whether a holder has `token`, without a look at each: there may be thousands."""
+        claim = self.holders.get(token)
+        if claim is not None and claim.token == token:
+            return True
+        return self.waited is not None and token in self.waited
 
 
 class LockTable:
@@ -147,7 +181,7 @@ class LockTable:
         losers = list(lock.holders.values())
         for claim in losers:
             self._dismiss(turn, path, claim)
-        lock.holders.clear()
+        lock.vacate()
         self._open(path, lock)
         self.settle(turn, path)
         return codes.OK, len(losers)
@@ -205,7 +239,7 @@ class LockTable:
             if delayed and not self._sessions.by_id[claim.session].ending:  # who closed knows
                 self._delay(turn, path, claim)
         if delayed and lock.free_at_ms > turn.time_ms:
-            lock.holders.clear()
+            lock.vacate()
             lock.queue = NOBODY
             return
         self.delays.drop(path)
@@ -219,9 +253,7 @@ class LockTable:
     def is_valid(self, path: str, token: Index) -> bool:
         """Tell whether `token` holds the lock at `path` now."""
         lock = self.by_path.get(path)
-        if lock is None or token == 0:
-            return False
-        return any(claim.token == token for claim in lock.holders.values())
+        return lock is not None and lock.is_held_by(token)
 
     def position(self, lock: Lock, request: Index) -> int:
         """Return at which place of the queue `request`, which is in it, waits; 1 is next.
@@ -275,9 +307,7 @@ class LockTable:
 
     def _remove(self, path: str, request: Index) -> Claim:
         self._before_change(path)
-        lock = self.by_path[path]
-        claim = lock.holders.pop(request, None)
-        return claim if claim is not None else lock.queue.pop(request)
+        return self.by_path[path].remove(request)
 
     def _dismiss(self, turn: Turn, path: str, claim: Claim) -> None:
         """Tell a session that its claim is gone without its asking."""

@@ -222,6 +222,7 @@ class ShortWays:
             or claims is None
             or claims.get(claim) != path
             or lock.queue
+            or lock.waited
             or lock.free_at_ms
         ):
             return None

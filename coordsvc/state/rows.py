@@ -125,8 +125,7 @@ def lock_from(row: list[object]) -> tuple[str, Lock]:
     lock = Lock()
     lock.free_at_ms = as_int(free_at_ms)
     for item in as_list(holders):
-        claim = _claim_from(as_list(item))
-        lock.holders[claim.request] = claim
+        lock.hold(_claim_from(as_list(item)))
     for item in as_list(queue):
         lock.line_up(_claim_from(as_list(item)))
     return as_str(path), lock

@@ -10,14 +10,16 @@ from __future__ import annotations
 import itertools
 import sys
 from collections.abc import Callable
+from functools import partial
 from types import FrameType
-from typing import Self
+from typing import Self, cast
 
 import pytest
 
 from coordsvc.protocols.native.conversation import NativeConversation
-from coordsvc_client.wire import framing, ops
-from tests.bench.lockstep import OUTSTANDING, VALUE, Group
+from coordsvc_client.requests import Done
+from coordsvc_client.wire import codes, framing, ops
+from tests.bench.lockstep import OUTSTANDING, PATH, VALUE, Group
 
 FEW = 10
 MANY = 4_000
@@ -28,6 +30,7 @@ ASKED = 300
 PASSWORD = b"p" * 16
 VERSIONS = [ops.PROTOCOL_VERSION]
 WARM_UP = 2 * OUTSTANDING
+SHARED = "/bench/shared"
 
 
 class Instructions:
@@ -115,8 +118,28 @@ def sessions(group: Group, count: int) -> None:
     visitors(group, count)
 
 
+def holders(group: Group, count: int) -> None:
+    mutate(group, ops.ACQUIRE, count, lambda _: (SHARED, True, True, 0, ""))
+
+
+def write_under_lock(group: Group, done: Done) -> None:
+    """Share a lock, write with its token for a guard, and give it back."""
+    requests = group.client.requests
+
+    def acquired(_code: int, _revision: int, value: object) -> None:
+        _, request, token, _ = cast("list[int]", value)
+
+        def written(code: int, _revision: int, _value: object) -> None:
+            assert code == codes.OK
+            requests.mutate(ops.RELEASE, (SHARED, request), done)
+
+        requests.mutate(ops.SET, (PATH, VALUE, -1, [[SHARED, token]]), written)
+
+    requests.mutate(ops.ACQUIRE, (SHARED, True, True, 0, ""), acquired)
+
+
 def cost(grow: Callable[[Group, int], None], count: int) -> dict[str, float]:
-    """Return the instructions for a write, for a read, and for a node that comes and goes."""
+    """Return the instructions that each kind of request takes."""
     group = Group()
     group.begin()
     group.write(WARM_UP)
@@ -131,12 +154,14 @@ def cost(grow: Callable[[Group, int], None], count: int) -> dict[str, float]:
     with Instructions() as churn:
         create(group, "/bench/passing{0}", ASKED)
         mutate(group, ops.DELETE, ASKED, lambda number: (f"/bench/passing{number}", -1, False, []))
-    counted = {"write": write, "read": read, "create and delete": churn}
+    with Instructions() as locked:
+        group.ask(partial(write_under_lock, group), count=ASKED, outstanding=OUTSTANDING)
+    counted = {"write": write, "read": read, "create and delete": churn, "under a lock": locked}
     return {what: each.count / ASKED for what, each in counted.items()}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("grow", [nodes, children, watches, sessions])
+@pytest.mark.parametrize("grow", [nodes, children, watches, sessions, holders])
 def test_a_request_costs_the_same_beside_many(grow: Callable[[Group, int], None]) -> None:
     few, many = cost(grow, FEW), cost(grow, MANY)
     for what, before in few.items():

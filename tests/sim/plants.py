@@ -104,9 +104,10 @@ def token_used_again(patch: pytest.MonkeyPatch) -> None:
     def grant(self: LockTable, turn: Turn, path: str, lock: Lock, own: object) -> None:
         before = set(lock.holders)
         original(self, turn, path, lock, own)
-        for request, claim in lock.holders.items():
-            if request not in before:
-                claim.token = 1 + claim.token // 16
+        for request in [each for each in lock.holders if each not in before]:
+            claim = lock.remove(request)
+            claim.token = 1 + claim.token // 16
+            lock.hold(claim)
 
     patch.setattr(LockTable, "_grant", grant)
 

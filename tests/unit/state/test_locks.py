@@ -259,6 +259,38 @@ def test_guards_and_tokens_follow_the_present_holder(cell):
     assert cell.machine.tree.nodes["/f"].data == b"1"
 
 
+@pytest.mark.parametrize("restored", [False, True])
+def test_a_token_of_several_is_valid_until_the_last_of_them_has_let_go(cell, restored):
+    a = cell.open()
+    held = cell.acquire(a, "/l").revision
+    together = [cell.acquire(a, "/l", shared=True).revision for _ in range(2)]
+    token = cell.release(a, "/l", held).revision
+    late = cell.acquire(a, "/l", shared=True).revision
+    if restored:
+        cell.machine = StateMachine.restore(cell.image())
+    locks = cell.machine.locks
+    assert not any(locks.is_valid("/l", request) for request in together)
+    for request in together:
+        assert locks.is_valid("/l", token)
+        cell.release(a, "/l", request)
+    assert not locks.is_valid("/l", token)
+    assert locks.is_valid("/l", late)
+
+
+@pytest.mark.parametrize("how", ["broken", "its node goes"])
+def test_a_token_that_was_waited_for_is_stale_when_the_lock_is_taken_away(cell, how):
+    a, b = cell.open(), cell.open()
+    cell.create(a, "/e", kind=ops.EPHEMERAL)
+    held = cell.acquire(a, "/e").revision
+    cell.acquire(b, "/e", delay=500)
+    cell.acquire(b, "/e")
+    token = cell.release(a, "/e", held).revision
+    assert cell.machine.locks.is_valid("/e", token)
+    cell.do(a, ops.BREAK, "/e", "") if how == "broken" else cell.expire(a)
+    assert "/e" in cell.machine.locks.by_path
+    assert not cell.machine.locks.is_valid("/e", token)
+
+
 def test_queue_and_claims_are_bounded(cell, monkeypatch):
     monkeypatch.setattr(limits, "LOCK_QUEUE_MAX", 2)
     monkeypatch.setattr(limits, "CLAIMS_PER_SESSION_MAX", 3)
@@ -362,6 +394,17 @@ class LocksKeepTheirPromises(RuleBasedStateMachine):
         if applied.code == codes.OK:
             assert applied.value == len(lost)
         self.settle(applied)
+
+    @rule()
+    def restore(self):
+        self.machine = StateMachine.restore(list(iter(self.machine.capture().next_chunk, None)))
+
+    @invariant()
+    def tokens_are_valid_while_they_hold(self):
+        lock = self.machine.locks.by_path.get("/l")
+        holding = {claim.token for claim in lock.holders.values()} if lock else set()
+        revisions = range(self.machine.revision + 2)
+        assert {each for each in revisions if self.machine.locks.is_valid("/l", each)} == holding
 
     @invariant()
     def the_tables_agree(self):
