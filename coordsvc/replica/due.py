@@ -49,8 +49,7 @@ class DueWork:
         for session in self._liveness.lapse(now):
             self._log.info("session lapsed", session=session)
             self._propose(ops.EXPIRE_SESSION, session)
-        due = machine.next_due_ms()
-        if due is not None and due <= wall_ms and self._tick_asked <= machine.revision:
+        if machine.next_due_ms(wall_ms) is not None and self._tick_asked <= machine.revision:
             self._tick_asked = self._raft.last_index + 1
             self._propose(ops.TICK)
 

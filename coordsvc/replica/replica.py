@@ -468,6 +468,7 @@ class Replica:
             self.snapshots.stop_stalled(now)
         elif self.raft.leader is not None:
             self._rounds.keep_in_touch(self.raft.leader, now, self._effects)
+            self.machine.next_due_ms(time_ms)  # to keep up with deadlines that have moved
         elif now - self._leader_known_at > self.settings.raft.election_ms:
             why = self.members.gate.standing or "no leader is known here"
             self.desk.send_away(codes.NO_QUORUM, why)

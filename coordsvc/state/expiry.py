@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 from heapq import heapify, heappop, heappush, heapreplace
+from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
@@ -16,6 +17,17 @@ from coordsvc.state.znode import STAT_KIND
 _SLACK = 64
 """Stale heap entries that are not worth a clean-up."""
 _MORTAL = (ops.CONTAINER, ops.TTL)
+EVER: Final[Millis] = 2**61
+"""After every due time."""
+_DIGITS: Final = 16
+
+
+def _entry(due_ms: Millis, path: str) -> str:
+    """Return a text that sorts by time, then path.
+
+    Tuples that replace one another pile up for the garbage collector: 150 ms for a million.
+    """
+    return format(due_ms, "016x") + path
 
 
 class Deadlines:
@@ -26,11 +38,11 @@ class Deadlines:
     anew at each release: nearly all of that is forgotten before anybody asks.
     """
 
-    __slots__ = ("_heap", "_queued", "due_at")
+    __slots__ = ("_queued", "due_at", "heap")
 
     def __init__(self) -> None:
         self.due_at: dict[str, Millis] = {}
-        self._heap: list[tuple[Millis, str]] = []
+        self.heap: list[str] = []
         self._queued: dict[str, Millis] = {}
         """The time in the heap, by path; an entry with another one is stale."""
 
@@ -40,21 +52,26 @@ class Deadlines:
         queued_ms = self._queued.get(path)
         if queued_ms is None or queued_ms > due_ms:
             self._queued[path] = due_ms
-            heappush(self._heap, (due_ms, path))
-            if len(self._heap) > 2 * len(self.due_at) + _SLACK:
+            heappush(self.heap, _entry(due_ms, path))
+            if len(self.heap) > 2 * len(self.due_at) + _SLACK:
                 self._queued = self.due_at.copy()
-                self._heap = [(due, key) for key, due in self.due_at.items()]
-                heapify(self._heap)
+                self.heap = [_entry(due, key) for key, due in self.due_at.items()]
+                heapify(self.heap)
 
     def drop(self, path: str) -> None:
         """Make `path` due never."""
         self.due_at.pop(path, None)
 
-    def next_due_ms(self) -> Millis | None:
-        """Return when the first path is due; None: nothing ever is."""
-        heap, due_at, queued = self._heap, self.due_at, self._queued
+    def next_due_ms(self, until_ms: Millis = EVER) -> Millis | None:
+        """Return when the first path is due; None: nothing is until `until_ms`.
+
+        Entries up to there are corrected. Who asks as time passes has few to correct each time.
+        """
+        heap, due_at, queued = self.heap, self.due_at, self._queued
         while heap:
-            due_ms, path = heap[0]
+            due_ms, path = int(heap[0][:_DIGITS], 16), heap[0][_DIGITS:]
+            if due_ms > until_ms:
+                break
             true_ms = due_at.get(path)
             if true_ms == due_ms:
                 return due_ms
@@ -64,18 +81,15 @@ class Deadlines:
                 heappop(heap)
                 del queued[path]
             else:
-                heapreplace(heap, (true_ms, path))
+                heapreplace(heap, _entry(true_ms, path))
                 queued[path] = true_ms
         return None
 
     def take_due(self, time_ms: Millis, count_max: int) -> list[str]:
         """Drop and return the paths due at `time_ms`, by due time and path, up to a bound."""
         taken: list[str] = []
-        while len(taken) < count_max:
-            due_ms = self.next_due_ms()
-            if due_ms is None or due_ms > time_ms:
-                break
-            path = heappop(self._heap)[1]
+        while len(taken) < count_max and self.next_due_ms(time_ms) is not None:
+            path = heappop(self.heap)[_DIGITS:]
             del self.due_at[path]
             self._queued.pop(path, None)
             taken.append(path)
@@ -93,11 +107,6 @@ class Expiry:
     def __init__(self) -> None:
         self.ttls = Deadlines()  # follows from the nodes
         self.containers = Deadlines()  # part of the snapshot: nodes do not say since when empty
-
-    def next_due_ms(self) -> Millis | None:
-        """Return when the next node goes."""
-        dues = (self.ttls.next_due_ms(), self.containers.next_due_ms())
-        return min((due for due in dues if due is not None), default=None)
 
     def take_due(self, time_ms: Millis, count_max: int) -> list[str]:
         """Return the paths of nodes that must go now. They are childless and not locked."""

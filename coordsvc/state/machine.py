@@ -26,7 +26,7 @@ from coordsvc.state.commands import (
 from coordsvc.state.digest import Digest, MixedDigest
 from coordsvc.state.digest_packed import PackedDigest
 from coordsvc.state.endings import Endings
-from coordsvc.state.expiry import Expiry
+from coordsvc.state.expiry import EVER, Expiry
 from coordsvc.state.foreign import ForeignRunner, sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import LockTable
@@ -178,12 +178,16 @@ class StateMachine:
         self.time_ms = max(self.time_ms, stamp_ms)
         self._digest.skip(index, self.time_ms)
 
-    def next_due_ms(self) -> Millis | None:
-        """Return the cluster time at which a TICK has something to do; None: never."""
+    def next_due_ms(self, until_ms: Millis = EVER) -> Millis | None:
+        """Return the cluster time at which a TICK has something to do; None: not by `until_ms`."""
         if self.sessions.ending:
             return self.time_ms
-        dues = (self.expiry.next_due_ms(), self.locks.delays.next_due_ms())
-        return min((due for due in dues if due is not None), default=None)
+        first: Millis | None = None
+        for deadlines in (self.expiry.ttls, self.expiry.containers, self.locks.delays):
+            due_ms = deadlines.next_due_ms(until_ms) if deadlines.heap else None
+            if due_ms is not None and (first is None or due_ms < first):
+                first = due_ms
+        return first
 
     # Snapshots.
 

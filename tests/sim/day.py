@@ -76,7 +76,7 @@ def look_into(server: SimServer) -> Sample:
         sample.add(f"answers of session {session.id}", len(session.replies.kept), 64)
     sample.add("nodes", len(machine.tree.nodes), 64)
     sample.add("locks", len(machine.locks.by_path), 8)
-    sample.add("deadlines", len(machine.expiry.ttls._heap), 2 * 16 + 64)
+    sample.add("deadlines", len(machine.expiry.ttls.heap), 2 * 16 + 64)
     sample.add("watches", len(replica.watches), 8 * CLIENTS_MAX)
     sample.add("connections", len(replica.desk.connected), 2 * CLIENTS_MAX)
     sample.add("pending", replica.desk.pending_count(), 4 * CLIENTS_MAX)

@@ -2,10 +2,13 @@
 
 import random
 
+import pytest
+
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.due import DueWork
 from coordsvc.replica.liveness import Liveness
+from coordsvc.state import expiry
 from coordsvc.state.machine import StateMachine
 
 
@@ -24,8 +27,8 @@ class Raft:
 class Machine(StateMachine):
     due = None
 
-    def next_due_ms(self):
-        return self.due
+    def next_due_ms(self, until_ms):
+        return self.due if self.due <= until_ms else None
 
 
 def test_a_session_that_lapses_is_expired_once():
@@ -52,6 +55,21 @@ def test_a_tick_is_asked_for_when_something_is_due_and_not_again_before_it_is_ap
     proposals.queued.clear()
     due.propose(machine, 0, 501)
     assert len(proposals.queued) == 1
+
+
+def test_every_member_keeps_up_with_deadlines_that_have_moved(cluster, monkeypatch):
+    """Or a follower corrects all at once when it begins to lead: for seconds, with a million."""
+    client = cluster.client(cluster.leader, timeout_ms=3_600_000)
+    paths = [f"/{number}" for number in range(30)]
+    for path in paths:
+        client.do(ops.CREATE, path, b"", ops.TTL, False, False, 2_000, [])
+    cluster.advance(1_000)
+    for path in paths:
+        client.put(path)
+    cluster.advance(1_500)
+    monkeypatch.setattr(expiry, "heapreplace", lambda *_: pytest.fail("left for later"))
+    for member in cluster.up():
+        assert member.replica.machine.next_due_ms() is not None
 
 
 def test_a_member_that_starts_with_a_wrong_wall_clock_learns_the_time_before_it_leads(make_cluster):

@@ -56,7 +56,7 @@ def test_whose_session_expired_cannot_go_on_with_it_while_it_ends(
     at = cluster.followers[0]
     client = owner(cluster, at)
     with monkeypatch.context() as patch:
-        patch.setattr(type(cluster[at].machine), "next_due_ms", lambda _: None)
+        patch.setattr(type(cluster[at].machine), "next_due_ms", lambda *_: None)
         cluster.advance(1_500)
         assert client.told[-1] == ("rejected", codes.SESSION_EXPIRED)
         assert len(owned(cluster, at)) == 9

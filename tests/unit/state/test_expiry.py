@@ -1,3 +1,5 @@
+import gc
+
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,12 +28,13 @@ _PATHS = st.sampled_from(["/a", "/b", "/c"])
 _STEPS = st.one_of(
     st.tuples(st.just("set"), _PATHS, _TIMES),
     st.tuples(st.just("drop"), _PATHS, st.none()),
+    st.tuples(st.just("ask"), _TIMES, st.none()),
     st.tuples(st.just("take"), _TIMES, st.integers(0, 3)),
 )
 
 
-@given(st.lists(_STEPS, max_size=40))
-def test_deadlines_are_what_was_set_last_whatever_came_before(steps):
+@given(st.lists(_STEPS, max_size=40), st.booleans())
+def test_deadlines_are_what_was_set_last_whatever_came_before(steps, asked_each_time):
     deadlines, due_at = Deadlines(), {}
     for do, first, second in steps:
         if do == "set":
@@ -40,13 +43,28 @@ def test_deadlines_are_what_was_set_last_whatever_came_before(steps):
         elif do == "drop":
             deadlines.drop(first)
             due_at.pop(first, None)
+        elif do == "ask":
+            due = [at for at in due_at.values() if at <= first]
+            assert deadlines.next_due_ms(first) == min(due, default=None)
         else:
             due = sorted((at, path) for path, at in due_at.items() if at <= first)
             taken = [path for _, path in due[:second]]
             assert deadlines.take_due(first, second) == taken
             for path in taken:
                 del due_at[path]
-        assert deadlines.next_due_ms() == min(due_at.values(), default=None)
+        if asked_each_time:
+            assert deadlines.next_due_ms() == min(due_at.values(), default=None)
+    assert deadlines.next_due_ms() == min(due_at.values(), default=None)
+
+
+def test_deadlines_that_have_moved_are_corrected_as_their_old_time_comes():
+    deadlines = Deadlines()
+    for shift in (0, 1_000):
+        for number in range(100):
+            deadlines.set(f"/{number}", number + shift)
+    assert deadlines.next_due_ms(9) is None
+    assert sum(due >= 1_000 for due in deadlines._queued.values()) == 10
+    assert not any(map(gc.is_tracked, deadlines.heap))
 
 
 def test_stale_deadlines_do_not_pile_up():
@@ -55,7 +73,7 @@ def test_stale_deadlines_do_not_pile_up():
         deadlines.set("/a", due)
         deadlines.set(f"/{due}", due)
         deadlines.drop(f"/{due}")
-    assert len(deadlines._heap) < 100
+    assert len(deadlines.heap) < 100
     assert deadlines.take_due(10_000, 5) == ["/a"]
 
 
