@@ -32,6 +32,7 @@ from coordsvc.server.addresses import Address
 from coordsvc.server.allocator import HoleWatch, trimmer
 from coordsvc.server.certificates import Certificates
 from coordsvc.server.clients import ClientPort
+from coordsvc.server.collector import Collector
 from coordsvc.server.config import Settings
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk_room import RoomWatch
@@ -47,9 +48,6 @@ NONCE_BYTES: Final = 24
 COMMIT_NEWS_MS: Final = 10
 """A follower without clients hears of a commit within so long; one with clients at once. Under load
 the next append tells it before that: a shorter wait costs the leader a timer for each batch."""
-GC_THRESHOLDS: Final = (5_000, 1, 1_000_000)
-"""What is new is looked at twice, some milliseconds each; what has survived that, never: a look at
-the nodes of a large tree would stop everything for a third of a second."""
 HAND_OVER_S: Final = 2.0  # a stopping leader waits at most so long for its successor
 
 
@@ -126,6 +124,7 @@ class Server:
         self.room = RoomWatch(self.driver, self.folder.log.free_bytes, log)
         self.quotas = QuotaWatch(self.replica, log)
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())
+        self.collector = Collector(lambda: self.replica.machine)
 
     def _recover(self, bootstrap: Membership) -> Recovered:
         if self.folder.identity.joined and bootstrap.voters and not self.wal.recovered.last_index:
@@ -189,7 +188,7 @@ class Server:
         self.room.start()
         self.quotas.start()
         self.holes.start()
-        gc.set_threshold(*GC_THRESHOLDS)
+        self.collector.start()
         self.log.info(
             "serving",
             clients=str(settings.client_address),
@@ -220,6 +219,7 @@ class Server:
         await self.certificates.close()
         self.quotas.close()
         self.holes.close()
+        self.collector.close()
         await self.driver.close()
         self.folder.close()
 

@@ -16,6 +16,7 @@ from pathlib import Path
 import msgpack
 
 from coordsvc.base.vocabulary import ops
+from coordsvc.server import collector
 from coordsvc.state.machine import StateMachine
 
 STAMP_MS = 1_700_000_000_000
@@ -175,7 +176,7 @@ if __name__ == "__main__":
     parser.add_argument("--nodes", type=int, default=0)
     options = parser.parse_args()
     gc.freeze()
-    gc.set_threshold(50_000)  # as the server does
+    gc.set_threshold(*collector.THRESHOLDS)
     run_hot()
     if options.nodes:
         run_large(options.nodes)

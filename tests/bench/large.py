@@ -17,7 +17,7 @@ from statistics import median
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.codec import command_prefix, internal_command
-from coordsvc.server.server import GC_THRESHOLDS
+from coordsvc.server import collector
 from coordsvc.state.machine import StateMachine
 from coordsvc_client.wire.framing import pack
 from tests.bench import proc
@@ -63,16 +63,28 @@ class Filled:
         opened = self.machine.apply(1, 1_000, opening).opened
         assert opened is not None
         self._prefix = command_prefix(opened[0])
+        self._collector = collector.Collector(lambda: self.machine)
+        self._look_at = 0.0
 
     def put(self, number: int) -> None:
         """Create or write one node, as a command from the log does."""
+        self._apply(ops.PUT, number, (VALUE, True, ()))
+
+    def delete(self, number: int) -> None:
+        """Delete one node."""
+        self._apply(ops.DELETE, number, (-1, False, ()))
+
+    def _apply(self, op: int, number: int, arguments: tuple[object, ...]) -> None:
         self.index += 1
         path = TREE.format(number=number, branch=number // 1000)
         serial = self.index
-        body = pack((ops.PUT, serial, serial - 1, path, VALUE, True, ()))
+        body = pack((op, serial, serial - 1, path, *arguments))
         applied = self.machine.apply(self.index, 1_000 + serial // 100, self._prefix + body)
         assert applied.code == 0, applied
         self.log_bytes += len(self._prefix) + len(body)
+        if time.monotonic() >= self._look_at:  # as a node's timer does
+            self._look_at = time.monotonic() + collector.LOOK_S
+            self._collector.look()
 
 
 def apply_ratio(large: Filled, count: int) -> float:
@@ -97,11 +109,19 @@ def apply_ratio(large: Filled, count: int) -> float:
     return median(ratios)
 
 
+def turn_over(filled: Filled, count: int) -> None:
+    """Replace every node by a new one, as in a queue."""
+    for number in range(count):
+        filled.delete(number)
+        filled.put(number)
+    gc.collect(1)  # as the next burst would
+
+
 def weigh(count: int) -> list[str]:
     """Return a row about a tree of `count` nodes."""
     pauses = Pauses()
     gc.freeze()
-    gc.set_threshold(*GC_THRESHOLDS)
+    gc.set_threshold(*collector.THRESHOLDS)
     gc.callbacks.append(pauses)
     filled = Filled()
     before = proc.rss_bytes(os.getpid())
@@ -110,12 +130,14 @@ def weigh(count: int) -> list[str]:
     grown = proc.rss_bytes(os.getpid()) - before
     image_bytes, longest_ms, peak = snapshot(filled, count)
     share = max(0, peak - before - grown) / grown
+    log_bytes = filled.log_bytes / filled.index
+    turn_over(filled, count)
     worst = max(pauses.longest_ms)
     ratio = apply_ratio(filled, count)
     is_fine = max(worst, longest_ms) <= PAUSE_MS_MAX and share <= SNAPSHOT_SHARE_MAX
     return [
         f"{count:,}",
-        f"{filled.log_bytes / filled.index:.0f}",
+        f"{log_bytes:.0f}",
         f"{image_bytes / count:.0f}",
         f"{grown / count:.0f}",
         f"{worst:.1f}",
@@ -156,7 +178,7 @@ def main(options: argparse.Namespace) -> None:
         command = [sys.executable, "-m", "tests.bench.large", str(count)]
         done = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True)
         rows.append(done.stdout.split())
-    print("one state machine; a snapshot is read out while writes go on")
+    print("one state machine; a snapshot is read out while writes go on; then all is replaced")
     print_table(
         (
             "nodes", "log B each", "image B each", "memory B each", "longest GC ms",

@@ -292,7 +292,7 @@ async def test_a_write_needs_no_task_and_shares_syncs_and_socket_writes(
 async def test_connections_that_are_gone_leave_nothing_to_the_collector(
     servers: list[Server],
 ) -> None:
-    # What has survived two looks of the collector is never looked at again (GC_THRESHOLDS).
+    # What has survived two looks of the collector is never looked at again (server/collector).
     leader = await leader_of(servers)
     addresses = [str(leader.settings.client_address)]
     gc.collect()
