@@ -102,18 +102,7 @@ class Server:
         self.book = AddressBook(settings.node, settings.members, self.replica.members)
         identity, tls = PeerIdentity(settings.cluster, settings.node), self.certificates.peer_tls()
         self.links = PeerLinks(identity, self.book, self.driver, log, tls)
-        self.hall = Hall(
-            self.replica,
-            Pages(),
-            [],
-            self.book.client,
-            settings.cluster,
-            settings.session_timeout_min_ms,
-            settings.session_timeout_max_ms,
-            super_digest=settings.zookeeper_super_digest,
-            super_users=settings.super_users,
-            session_timeout_ms=settings.session_timeout_ms,
-        )
+        self.hall = _native_hall(settings, self.replica, self.book)
         self.hall.formerly = lambda: self.vault.formerly
         self.zookeeper = _zookeeper_hall(settings, self.replica)
         self.hall.servers = lambda: [*self.book.clients()]
@@ -250,6 +239,21 @@ async def listening(start: Coroutine[None, None, None], address: Address, option
             f"{'Stop what uses that port' if is_taken else 'See that this machine has it'}, or "
             f"choose another with --{option}"
         ) from error
+
+
+def _native_hall(settings: Settings, replica: Replica, book: AddressBook) -> Hall:
+    return Hall(
+        replica,
+        Pages(),
+        [],
+        book.client,
+        settings.cluster,
+        settings.session_timeout_min_ms,
+        settings.session_timeout_max_ms,
+        super_digest=settings.zookeeper_super_digest,
+        super_users=settings.super_users,
+        session_timeout_ms=settings.session_timeout_ms,
+    )
 
 
 def _zookeeper_hall(settings: Settings, replica: Replica) -> ZooKeeperHall:
