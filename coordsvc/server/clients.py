@@ -57,6 +57,7 @@ class ClientPort:
         """Prepare; `per_host_max` is how many connections one address may have, 0: any number."""
         self.hall = hall
         self.zookeeper = zookeeper
+        self._crowds = hall.crowd, zookeeper.crowd
         self.driver = driver
         self.words: Callable[[str], bytes | None] = lambda _word: None
         """Return what an operator's word of four letters is answered; None: it is no such word."""
@@ -156,6 +157,10 @@ class ClientPort:
         self.each_turn()
         if self.zookeeper.surveys:
             go_on(self.zookeeper.surveys)
+        for crowd in self._crowds:
+            if crowd.room <= 0:
+                crowd.go_on()
+                self.driver.schedule()  # for who waits still, and for writes that were held
         dirty = self.hall.dirty
         if dirty:
             self.hall.dirty = []
@@ -174,14 +179,15 @@ class ClientPort:
                 conversation.go_on()
             if not self.driver.replica.is_quiet:  # a write that was held has gone on
                 self.driver.schedule()
-        if self.zookeeper.dirty or self.zookeeper.surveys:
+        if self.zookeeper.dirty or self.zookeeper.surveys or self.zookeeper.crowd.waiting:
             self.driver.schedule()
 
     @property
     def owes(self) -> bool:
         """Whether `flush` would send anything."""
         hall, others = self.hall, self.zookeeper
-        return bool(hall.dirty or hall.told or others.dirty or others.told or others.surveys)
+        later = others.surveys or hall.crowd.waiting or others.crowd.waiting
+        return bool(hall.dirty or hall.told or others.dirty or others.told or later)
 
     def _flush_slice(self, told: deque[T]) -> list[T]:
         counters = self.driver.counters

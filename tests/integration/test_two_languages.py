@@ -131,3 +131,25 @@ async def test_an_acl_holds_for_both(shared_cluster):
         await asyncio.to_thread(kazoo.add_auth, "digest", "u:p")
         assert (await asyncio.to_thread(kazoo.get, "/secret"))[0] == b"s"
         await asyncio.to_thread(kazoo.delete, "/secret")
+
+
+async def test_more_long_answers_than_fit_a_turn_all_arrive(shared_cluster):
+    large = bytes(600_000)
+    async with contextlib.AsyncExitStack() as stack:
+        pairs = [await stack.enter_async_context(both(shared_cluster)) for _ in range(3)]
+        writer = pairs[0][0]
+        since = (await writer.put("/crowd", large)).mzxid
+        await writer.put("/crowd/child", large)
+
+        async def ask(native, kazoo):
+            await asyncio.to_thread(kazoo.sync, "/crowd")
+            for asked in [kazoo.get_async("/crowd") for _ in range(5)]:
+                assert (await asyncio.to_thread(asked.get, timeout=20))[0] == large
+            pages = await asyncio.gather(
+                *(anext(native.pages("/crowd", data=True)) for _ in "abcde")
+            )
+            assert [items[0][1] for items, _revision in pages] == [large] * 5
+            async with native.watch("/crowd", recursive=True, since=since) as events:
+                assert (await anext(events)).path == "/crowd/child"
+
+        await asyncio.gather(*(ask(*pair) for pair in pairs))

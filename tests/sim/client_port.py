@@ -50,6 +50,9 @@ class ClientPort:
     def flush(self) -> None:
         """Send what the conversations have gathered; events a few at a time."""
         hall = self.hall
+        if hall.crowd.room <= 0:
+            hall.crowd.go_on()
+            self.owner.schedule()
         dirty, hall.dirty = hall.dirty, []
         some = [hall.told.popleft() for _ in range(min(TOLD_PER_TURN, len(hall.told)))]
         for conversation in some:
@@ -83,7 +86,7 @@ class ClientStream:
         if hall.dirty[-1:] == [self._conversation]:
             hall.dirty.pop()
             self.flush()
-        if hall.dirty or hall.told:
+        if hall.dirty or hall.told or hall.crowd.waiting:
             self._owner.schedule()
         else:
             self._owner.respond()

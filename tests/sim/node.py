@@ -15,6 +15,7 @@ from typing import Final
 from coordsvc.base.errors import CoordsvcError, CorruptData, DiskFailed, DiskFull
 from coordsvc.base.ids import Millis, NodeId
 from coordsvc.base.vocabulary import codes
+from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
@@ -160,6 +161,7 @@ class SimServer:
                 CLUSTER,
                 settings.session_timeout_ms_min,
                 settings.session_timeout_ms_max,
+                crowd=Crowd(share=1),  # a few clients are a crowd here
             ),
         )
         network.listen(self.name, self.process, self._accept)

@@ -7,13 +7,17 @@ the bytes at hand are dealt with or at the end of the turn.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
-from coordsvc.base import limits, paths
+from coordsvc.base import limits
+from coordsvc.base.errors import Refused
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
 from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.protocols.identity import with_super
+from coordsvc.protocols.native import listings, watching
+from coordsvc.protocols.native.backlog import Backlog, is_ping
 from coordsvc.protocols.native.decoding import UNCOUNTED_BYTES, decode_counted, refusal_of
 from coordsvc.protocols.native.greeting import Hello, HelloError, read_hello
 from coordsvc.protocols.native.hall import Hall
@@ -24,8 +28,6 @@ from coordsvc.protocols.native.reads import (
     Read,
     Watch,
     answer,
-    censored,
-    looks_of,
     read_request,
     weight_of,
 )
@@ -49,19 +51,17 @@ from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode, fram
 _GREETING: Final = 0  # waits for HELLO
 _ATTACHING: Final = 1  # HELLO is being carried out; requests behind it wait
 _OPEN: Final = 2
-_CLOSED: Final = 3
-
-_LISTINGS: Final = frozenset({ops.CHILDREN, ops.GET_ACL, ops.LOCK_GET, ops.LOCK_LIST, ops.SESSIONS})
-"""Reads whose answers can be as long as a page, whatever the items are."""
+_HOLDING: Final = 3  # a watch waits for room, and requests behind it: no answer is to pass events
+_CLOSED: Final = 4
 
 
 class NativeConversation(Client, Talk):
     """One connection."""
 
     __slots__ = (
-        "_address", "_congested", "_dirty", "_hall", "_hello", "_looks", "_named", "_outbox",
-        "_packed", "_prefix", "_reading", "_replica", "_splitter", "_stage", "_waiting",
-        "_waiting_bytes", "_who", "clogged", "closed", "pending", "session", "told", "unsent_bytes",
+        "_address", "_backlog", "_congested", "_dirty", "_hall", "_hello", "_looks", "_named",
+        "_outbox", "_packed", "_prefix", "_reading", "_replica", "_splitter", "_stage", "_who",
+        "clogged", "closed", "pending", "session", "told", "unsent_bytes",
     )  # fmt: skip
 
     def __init__(self, hall: Hall, address: str, known_as: Who = ()) -> None:
@@ -74,7 +74,7 @@ class NativeConversation(Client, Talk):
         self.closed = False
         """Whether the connection is to be closed once everything is sent."""
         self.clogged = False
-        """Whether so much waits for the session that no more should be read for now.
+        """Whether so much waits in the backlog that no more should be read for now.
 
         Behind it what cannot be taken is refused. Here that would shut out a client that has much
         under way: it sends all of it behind its greeting.
@@ -89,8 +89,7 @@ class NativeConversation(Client, Talk):
         """Whether this stands in the hall's queue of those."""
         self.unsent_bytes = 0  # of the data in the outbox, roughly
         self._looks = 0  # at locks, sessions and past events, since the outbox was emptied
-        self._waiting: list[bytes] = []
-        self._waiting_bytes = 0
+        self._backlog: Backlog | None = None
         self._reading = 0
         self._congested = False
         self.session: SessionId = 0
@@ -113,7 +112,7 @@ class NativeConversation(Client, Talk):
             return
         try:
             bodies = self._splitter.split(data)
-            if self._stage == _OPEN:
+            if self._stage >= _OPEN:
                 if self.session:
                     self._replica.touch(self.session, now)
                 for body in bodies:
@@ -137,15 +136,22 @@ class NativeConversation(Client, Talk):
             for body in bodies:
                 self._request(body, now)
             return
-        self._waiting += bodies
-        self._waiting_bytes += sum(map(len, bodies))
-        share = max(
-            self._waiting_bytes / limits.FRAME_BYTES_MAX,
-            len(self._waiting) / limits.REQUESTS_IN_FLIGHT_MAX,
-        )
+        self._hold(bodies)
+
+    def _hold(self, bodies: list[bytes]) -> None:
+        self._backlog = self._backlog or Backlog()
+        share = self._backlog.add(bodies)
         self.clogged = share > 1
         if share > 2:  # that was read all the same
-            self.rejected(codes.OVERLOADED, "too much was sent before the session stood")
+            self.rejected(codes.OVERLOADED, "too much was sent before it could be taken up")
+
+    def _take_backlog(self) -> None:
+        backlog, self._backlog, self.clogged = self._backlog, None, False
+        try:
+            for body in backlog.bodies if backlog else ():
+                self._request(body, self._replica.now)
+        except FrameError as error:  # the replica that called must not pay for it
+            self.rejected(codes.BAD_FRAME, str(error))
 
     def _greet(self, hello: Hello, now: Millis) -> None:
         self._hello = hello
@@ -189,8 +195,12 @@ class NativeConversation(Client, Talk):
         self._replica.enter(self, ops.OPEN_SESSION, *arguments)
 
     def _request(self, body: bytes, now: Millis) -> None:
-        if self._stage == _CLOSED:
-            return  # what came behind a request that ended the connection: order must hold
+        if self._stage != _OPEN:
+            if self._stage == _CLOSED:
+                return  # what came behind a request that ended the connection: order must hold
+            if not is_ping(body):  # which keeps a lease, and shows nobody a change
+                self._hold([body])
+                return
         try:
             request = decode(body) if len(body) <= UNCOUNTED_BYTES else decode_counted(body)
         except FrameError as error:
@@ -294,13 +304,7 @@ class NativeConversation(Client, Talk):
         self._prefix = command_prefix(session)
         self._named |= has_moved(self._replica.machine.sessions.by_id.get(session), self._address)
         self._send(self._hall.welcome(session, password, timeout_ms))
-        waiting, self._waiting, self._waiting_bytes = self._waiting, [], 0
-        self.clogged = False
-        try:
-            for body in waiting:
-                self._request(body, self._replica.now)
-        except FrameError as error:  # the replica that called must not pay for it
-            self.rejected(codes.BAD_FRAME, str(error))
+        self._take_backlog()
 
     def rejected(self, code: int, text: str) -> None:
         """Say goodbye and close."""
@@ -351,7 +355,7 @@ class NativeConversation(Client, Talk):
         is_behind = self._congested and read.op != ops.PING  # which is small, and proves a lease
         if is_behind or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
             self.refused(read.serial, codes.OVERLOADED, "too much is waiting to be sent")
-        elif read.op in _LISTINGS:
+        elif read.op in listings.LISTINGS:
             self._list(read)
         else:
             hall = self._hall
@@ -366,16 +370,16 @@ class NativeConversation(Client, Talk):
 
     def _list(self, read: Read) -> None:
         """Answer with what may be much more than was asked with: only what is packed is weighed."""
-        hall, machine = self._hall, self._replica.machine
-        looks = looks_of(machine, read.op)
+        if listings.must_wait(self._hall, read):
+            self._reading += 1
+            self._hall.crowd.wait(self, partial(self.serve, read))
+            return
+        looks = listings.looks_of(self._replica.machine, read.op)
         if looks and self._looks > limits.LOOKS_MAX:
             self.refused(read.serial, codes.OVERLOADED, "too many listings at once")
             return
         self._looks += looks
-        code, value = answer(machine, hall.pages, read, self._who)
-        if code:
-            hall.count_failure(code)
-        message = pack((read.serial, code, machine.revision, value))
+        message = listings.packed_answer(self._hall, read, self._who)
         self.unsent_bytes += len(message)
         self._packed = True
         self._send(message)
@@ -410,42 +414,38 @@ class NativeConversation(Client, Talk):
 
     def leader_changed(self, leader: NodeId | None, term: Term) -> None:
         """Pass on who leads, and who the members are."""
-        if self._stage == _OPEN:
+        if self._stage >= _OPEN:
             self._send(self._hall.news_of(leader, term))
 
     # ------------------------------------------------------------------ watches
 
     def _watch(self, watch: Watch) -> None:
-        replica = self._replica
-        if fault := paths.fault_of(watch.path):  # nothing can ever happen there: say so now
-            self.refused(watch.serial, codes.BAD_PATH, fault)
+        if watching.must_wait(self._hall, watch):
+            self._stage = _HOLDING
+            self._reading += 1
+            self._hall.crowd.wait(self, partial(self._watch_at_last, watch))
             return
-        missed: list[Event] | None = []
-        if watch.since:
-            if self._looks > limits.LOOKS_MAX:
-                self.refused(watch.serial, codes.OVERLOADED, "too much of the past at once")
-                return
-            missed = self._hall.missed.since(
-                *(watch.since, watch.mode, watch.path),
-                history=replica.machine.history,
-                applied=replica.applied,
-            )
-        if missed is None:
-            self.refused(watch.serial, codes.COMPACTED, "the history has nothing from there on")
+        if watch.since and self._looks > limits.LOOKS_MAX:
+            self.refused(watch.serial, codes.OVERLOADED, "too much of the past at once")
+            return
+        try:
+            start, missed = watching.set_up(self._hall, self, watch)
+        except Refused as refusal:
+            self.refused(watch.serial, refusal.code, str(refusal))
             return
         self._looks += len(missed)
-        start = watch.since or replica.applied
-        if not replica.watches.add(
-            self, watch.serial, watch.path, watch.mode, with_data=watch.with_data, since=start
-        ):
-            self.refused(watch.serial, codes.TOO_MANY, "too many watches")
-            return
-        self._send([watch.serial, codes.OK, replica.applied, start])
-        for event in censored(replica.machine, missed, self._who):
+        self._send([watch.serial, codes.OK, self._replica.applied, start])
+        for event in watching.censored(self._replica.machine, missed, self._who):
             if self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
                 self._cut_watches()
                 break  # to offer it all the rest would take long
             self.notify(watch.serial, event if watch.with_data else without_data(event))
+
+    def _watch_at_last(self, watch: Watch) -> None:
+        if self._stage != _CLOSED:
+            self._stage = _OPEN
+            self.serve(watch)
+            self._take_backlog()
 
     def _unwatch(self, read: Read) -> None:
         watch_id = read.arguments[0]

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from coordsvc.base.ids import Millis, NodeId, SessionId, Term
 from coordsvc.base.values import Value
+from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.events import EventEncoder
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import Names
@@ -44,6 +45,8 @@ class Hall:
     """What STATUS answers."""
     told: deque[Talk] = field(default_factory=deque)
     """Conversations that only have events to send; the runtime takes some of them every turn."""
+    crowd: Crowd = field(default_factory=Crowd)
+    """Listings that wait; the runtime has a share of them made in each turn."""
     events: EventEncoder = field(default_factory=EventEncoder)
     missed: Missed = field(default_factory=Missed)
     requests: list[int] = field(default_factory=lambda: [0] * 128)

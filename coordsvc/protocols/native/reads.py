@@ -9,11 +9,9 @@ from coordsvc.base.ids import Index, Serial, SessionId
 from coordsvc.base.values import Value
 from coordsvc.protocols.native.greeting import Hello
 from coordsvc.state import queries
-from coordsvc.state.acl import READ, Acl, Who
-from coordsvc.state.events import Event
+from coordsvc.state.acl import Who
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.queries import Pages
-from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
 
 
@@ -177,34 +175,6 @@ def answer(  # noqa: PLR0911 - one for each question
             return queries.sessions(machine, limit, after_session)
         case _:
             raise AssertionError(f"{read} was let through")
-
-
-def censored(machine: StateMachine, missed: list[Event], who: Who) -> list[Event]:
-    """Return past events, up to the latest, without the data of what `who` may not read by now.
-
-    What a node held before it had its rules would else be open for as long as the history goes
-    back. Of a node that is gone the last rules count. No event is left out: clients count them.
-    """
-    rules: dict[str, Acl | None] = {}
-    told: list[Event] = []
-    for event in reversed(missed):
-        path = event.path
-        if event.kind == ops.DELETED:
-            rules[path] = event.acl
-        elif path not in rules:
-            node = machine.tree.nodes.get(path)
-            rules[path] = None if node is None else node.acl
-        acl = rules[path]
-        told.append(event if acl is None or acl.allows(who, READ) else without_data(event))
-    told.reverse()
-    return told
-
-
-def looks_of(machine: StateMachine, op: int) -> int:
-    """Return how many locks or sessions a listing looks at, however few it is to show."""
-    if op == ops.LOCK_LIST:
-        return len(machine.locks.by_path)
-    return len(machine.sessions.by_id) if op == ops.SESSIONS else 0
 
 
 def weight_of(value: Value) -> int:

@@ -19,7 +19,6 @@ from coordsvc.protocols.zookeeper.reads import (
     PLAIN_READS,
     ReadError,
     Reads,
-    children_of,
     data_of,
     node_at,
     path_and_watch,
@@ -105,7 +104,7 @@ class Answers:
             if watch:
                 self._watches.set(path, CHILD)
             stat = stat_at(self._hall, path, node) if op == numbers.GET_CHILDREN2 else b""
-            return reply(xid, machine.revision, children_of(path, node) + stat)
+            return reply(xid, machine.revision, self._hall.listings.of(path, node) + stat)
         if op in SET_WATCHES:
             watches = read_set_watches(Reader(frame, 8), op)
             missed = b"".join(

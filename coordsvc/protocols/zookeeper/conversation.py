@@ -16,6 +16,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, Answers, event_frame, failure, reply
 from coordsvc.protocols.zookeeper.connecting import Connecting
+from coordsvc.protocols.zookeeper.crowding import waits_for_room
 from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall, error_of
 from coordsvc.protocols.zookeeper.identification import Identification
 from coordsvc.protocols.zookeeper.jute import (
@@ -145,6 +146,7 @@ class ZooKeeperConversation(Client, Answering):
     def _send(self, data: bytes) -> None:
         self._outbox.append(data)
         self.unsent_bytes += len(data)
+        self._hall.crowd.room -= len(data)
         if not self._dirty:
             self._dirty = True
             self._hall.dirty.append(self)
@@ -251,7 +253,7 @@ class ZooKeeperConversation(Client, Answering):
                 return
 
     def _look_at(self, frame: bytes) -> bool:
-        """Take a request up; False if the line must be empty before."""
+        """Take a request up; False if the line must be empty before, or its answer has no room."""
         if len(frame) < HEADER.size:
             self._close()
             return True
@@ -260,12 +262,15 @@ class ZooKeeperConversation(Client, Answering):
         tally.received += 1
         tally.last_op = op
         tally.last_xid = xid if xid >= 0 else tally.last_xid  # who reads `cons` takes no sign
-        line = self._line
+        line, hall = self._line, self._hall
         if self._read_only and op in readonly.REFUSED:
             return self._refuse(xid, op)
-        if op in WRITES:
-            if not line.takes_writes:
-                return self._put_off()
+        is_write = op in WRITES
+        if (is_write and not line.takes_writes) or (
+            hall.crowd.room <= 0 and not line.waiting and waits_for_room(hall, self, frame)
+        ):
+            return self._put_off()
+        if is_write:
             self._write(xid, op, frame)
         elif op in IN_LINE:
             if line.waiting:
@@ -275,7 +280,7 @@ class ZooKeeperConversation(Client, Answering):
         elif op == numbers.SYNC:
             self._begin_sync(xid, frame)
         elif op == numbers.RECONFIG and not line.laters:
-            self._wait_for(begin(self._hall, xid, Reader(frame, 8), self.who, self.settle))
+            self._wait_for(begin(hall, xid, Reader(frame, 8), self.who, self.settle))
         elif line.waiting:
             return self._put_off()
         elif op in ALONE:
@@ -284,7 +289,7 @@ class ZooKeeperConversation(Client, Answering):
             self._fail(xid, numbers.UNIMPLEMENTED)
             self._close()
             return True
-        self._hall.count(op)
+        hall.count(op)
         return True
 
     def _do_alone(self, xid: int, op: int, frame: bytes) -> None:
@@ -368,7 +373,7 @@ class ZooKeeperConversation(Client, Answering):
             head = line.waiting[0]
             if type(head) is Write or (type(head) is Later and not head.decided):
                 return
-            if self._is_stuffed and not line.writes:
+            if not line.writes and (self._is_stuffed or waits_for_room(self._hall, self, head)):
                 return
             if line.writes and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long
                 self._close()

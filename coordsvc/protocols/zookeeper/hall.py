@@ -9,9 +9,11 @@ from typing import Final, Protocol
 
 from coordsvc.base.ids import Index, Millis
 from coordsvc.base.vocabulary import codes
+from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.talk import Talk
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX
+from coordsvc.protocols.zookeeper.listings import Listings
 from coordsvc.protocols.zookeeper.operators.meter import Meter
 from coordsvc.protocols.zookeeper.sasl import DigestMd5
 from coordsvc.replica.replica import Replica
@@ -37,6 +39,9 @@ class ZooKeeperHall:
     """Conversations with events alone to send; the runtime takes a slice of them a turn."""
     surveys: deque[Iterator[int]] = field(default_factory=deque, kw_only=True)
     """Reads that look at much; the runtime has them go on for a while in each turn."""
+    crowd: Crowd = field(default_factory=Crowd, kw_only=True)
+    """Long answers that wait; the runtime has a share of them made in each turn."""
+    listings: Listings = field(default_factory=Listings, kw_only=True)
     new_password: Callable[[], bytes]
     """Return 16 bytes that nobody can guess."""
     session_timeout_ms_min: Millis = 4_000

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from coordsvc.base import limits
-from coordsvc.base.paths import ROOT
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.identity import names_of, shown_to
@@ -107,16 +106,6 @@ def _stat_of_config(hall: ZooKeeperHall, node: Znode, text: bytes) -> bytes:
     return STAT.pack(*fields)
 
 
-def children_of(path: str, node: Znode) -> bytes:
-    """Return the names of a node's children."""
-    if not node.children:
-        return pack_vector([])
-    start = 1 if path == ROOT else len(path) + 1
-    names = [child[start:].encode() for child in node.children]
-    pack_size = INT.pack  # of a name after the other: there may be a hundred thousand
-    return pack_vector([pack_size(len(name)) + name for name in names])
-
-
 class Reads:
     """The reads that set no watch."""
 
@@ -186,8 +175,8 @@ class Reads:
         except ReadError as failed:
             header = pack_multi_header(numbers.ERROR, done=False, error=failed.error)
             return header + INT.pack(failed.error)
-        get_data = op == numbers.GET_DATA
-        body = data_of(self._hall, path, node) if get_data else children_of(path, node)
+        hall = self._hall
+        body = data_of(hall, path, node) if op == numbers.GET_DATA else hall.listings.of(path, node)
         return pack_multi_header(op, done=False, error=0) + body
 
 

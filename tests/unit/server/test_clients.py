@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from coordsvc.protocols.crowd import Crowd
 from coordsvc.server import clients as module
 from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
@@ -62,6 +63,7 @@ class FakeHall:
         self.dirty = []
         self.told = deque()
         self.surveys = deque()
+        self.crowd = Crowd()
 
 
 class FakeDriver:
@@ -411,6 +413,40 @@ async def test_what_other_connections_have_to_send_waits_for_the_turn(port):
     assert (port.hall.dirty, second.out) == ([first], b"later")
     one.close()
     two.close()
+
+
+@pytest.mark.parametrize("language", ["hall", "zookeeper"])
+async def test_long_answers_that_wait_are_made_a_share_a_turn_until_they_are_done(port, language):
+    crowd, made = getattr(port, language).crowd, []
+
+    def answer():
+        made.append(None)
+        crowd.room = 0
+
+    crowd.room = 0
+    for talk in range(5):
+        crowd.wait(talk, answer)
+    assert port.owes
+    port.flush()
+    assert len(made) == 1
+    async with asyncio.timeout(5):
+        while len(made) < 5:
+            await asyncio.sleep(0)
+
+
+async def test_a_zookeeper_client_that_finds_no_room_when_it_goes_on_gets_a_turn(port):
+    crowd, answered = port.zookeeper.crowd, asyncio.Event()
+
+    class Talk:
+        unsent_bytes = 0
+
+        def go_on(self):
+            crowd.room = 0
+            crowd.wait(self, answered.set)
+
+    port.zookeeper.dirty.append(Talk())
+    port.flush()
+    await asyncio.wait_for(answered.wait(), 5)
 
 
 async def test_reads_that_look_at_much_go_on_turn_by_turn_until_they_are_done(port):

@@ -41,9 +41,16 @@ class Guest:
 
     def hear(self):
         self.house.turn()
+        while self.house.hall.crowd.room <= 0:
+            self.house.hall.crowd.go_on()
+            self.house.turn()
         self.house.hall.dirty.clear()
         self.house.hall.told.clear()
         self.talk.told = False
+        return self.sent()
+
+    def sent(self):
+        """Return what is there to be sent, without a turn."""
         data, messages = self.talk.data_to_send(), []
         while data:
             size = int.from_bytes(data[:4], "big")

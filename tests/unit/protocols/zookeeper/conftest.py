@@ -78,16 +78,24 @@ class Guest:
         while self.house.hall.surveys:
             go_on(self.house.hall.surveys)
             self.house.turn()
+        while self.house.hall.crowd.room <= 0:
+            self.house.hall.crowd.go_on()
+            self.house.turn()
         self.house.hall.dirty.clear()
         if self.talk.told:
             self.house.hall.told.remove(self.talk)
             self.talk.told = False
+        frames = self.sent()
+        self.talk.go_on()
+        return frames
+
+    def sent(self):
+        """Return what is there to be sent, without a turn."""
         data, frames = self.talk.data_to_send(), []
         while data:
             size = int.from_bytes(data[:4], "big")
             frames.append(data[4 : 4 + size])
             data = data[4 + size :]
-        self.talk.go_on()
         return frames
 
     def hear(self):

@@ -1,0 +1,49 @@
+"""Long answers that many clients ask for at once are made a share in each turn.
+
+When a fleet starts, or what it watches has changed, thousands ask for the same listing or the same
+large value, each in a few bytes. To answer them all in one go would keep a leader from its
+heartbeats for seconds.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Callable
+from typing import Final
+
+from coordsvc.base import limits
+from coordsvc.protocols.talk import Talk
+
+FEW: Final = 32
+"""An answer that looks at no more nodes, claims or sessions does not wait for long ones."""
+LOOK_BYTES: Final = 16
+"""To look at one of them takes as long as to pack so many bytes."""
+_ANSWER_BYTES: Final = 256
+"""What it weighs to take up an answer at all, also one that nobody waits for any more."""
+
+
+class Crowd:
+    """What is left of this turn's share, and who waits for the next. Connections take turns."""
+
+    __slots__ = ("_share", "room", "waiting")
+
+    def __init__(self, share: int = limits.LONG_ANSWER_BYTES_PER_TURN_MAX) -> None:
+        self._share = share
+        self.room = share
+        """Bytes; who answers takes from it. While any wait there is none, so nobody passes them."""
+        self.waiting: OrderedDict[Talk, deque[Callable[[], None]]] = OrderedDict()
+
+    def wait(self, talk: Talk, answer: Callable[[], None]) -> None:
+        """Have `answer` called when there is room, behind what waits of the same connection."""
+        self.waiting.setdefault(talk, deque()).append(answer)
+
+    def go_on(self) -> None:
+        """Begin the next share; for the runtime to call once in a turn, if there is no room."""
+        self.room, waiting = self._share, self.waiting
+        while waiting and self.room > 0:
+            talk, answers = waiting.popitem(last=False)
+            answer = answers.popleft()
+            if answers:
+                waiting[talk] = answers
+            answer()
+            self.room -= _ANSWER_BYTES

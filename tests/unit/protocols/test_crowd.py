@@ -1,0 +1,34 @@
+from functools import partial
+
+from coordsvc.protocols.crowd import Crowd
+
+
+def made_by_turn(crowd, asked):
+    """Have each (connection, bytes) wait; return whose answers each turn makes."""
+    turns = []
+
+    def answer(talk, size):
+        turns[-1].append(talk)
+        crowd.room -= size
+
+    for talk, size in asked:
+        crowd.wait(talk, partial(answer, talk, size))
+    while crowd.waiting:
+        turns.append([])
+        crowd.go_on()
+        assert crowd.room <= 0 or not crowd.waiting, "or who comes later would pass them"
+    return turns
+
+
+def test_a_turn_makes_a_share_and_at_least_one_answer():
+    asked = [("a", 6_000), ("b", 6_000), ("c", 1_000_000), ("d", 6_000)]
+    assert made_by_turn(Crowd(10_000), asked) == [["a", "b"], ["c"], ["d"]]
+
+
+def test_who_asks_much_keeps_no_other_waiting():
+    asked = [("a", 1), ("a", 1), ("a", 1), ("b", 1), ("c", 1), ("b", 1)]
+    assert made_by_turn(Crowd(), asked) == [list("abcaba")]
+
+
+def test_answers_that_nobody_wants_are_bounded_too():
+    assert len(made_by_turn(Crowd(10_000), [("gone", 0)] * 1_000)) > 10

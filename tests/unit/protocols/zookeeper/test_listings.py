@@ -1,0 +1,54 @@
+from coordsvc.base import limits
+from coordsvc.protocols.crowd import FEW
+from coordsvc.protocols.zookeeper.jute import Reader
+from coordsvc.protocols.zookeeper.listings import Listings
+from coordsvc.state.znode import Znode
+
+NAMES = [f"n{number}" for number in range(FEW + 1)]
+
+
+def parent(path, names=NAMES):
+    node = Znode(b"", 1, 0)
+    node.children = dict.fromkeys(f"{path}/{name}" for name in names)
+    return node
+
+
+def names_in(packed):
+    return Reader(packed).read_vector(Reader.read_text)
+
+
+def test_all_who_ask_get_what_was_packed_for_the_first():
+    listings, node = Listings(), parent("/a")
+    packed = listings.of("/a", node)
+    assert names_in(packed) == NAMES
+    assert listings.of("/a", node) is packed
+
+
+def test_a_child_that_takes_the_place_of_another_is_seen(guest):
+    guest.create("/a")
+    for name in NAMES:
+        guest.create(f"/a/{name}")
+    assert names_in(guest.children("/a").body) == NAMES
+    guest.delete("/a/n0")
+    guest.create("/a/new")
+    assert names_in(guest.children("/a").body) == [*NAMES[1:], "new"]
+
+
+def test_so_is_one_that_was_imported_and_a_state_that_was_built_anew():
+    listings, node = Listings(), parent("/a")
+    listings.of("/a", node)
+    node.children["/a/imported"] = None
+    assert names_in(listings.of("/a", node)) == [*NAMES, "imported"]
+    assert names_in(listings.of("/a", parent("/a", [*NAMES, "right"]))) == [*NAMES, "right"]
+
+
+def test_what_was_asked_for_longest_ago_gives_way(monkeypatch):
+    listings, nodes = Listings(), {path: parent(path) for path in ("/a", "/b", "/c")}
+    first = {path: listings.of(path, nodes[path]) for path in ("/a", "/b")}
+    monkeypatch.setattr(limits, "LISTINGS_BYTES_MAX", 2 * len(first["/a"]))
+    for path in ("/a", "/c"):
+        listings.of(path, nodes[path])
+    assert listings.of("/a", nodes["/a"]) is first["/a"]
+    assert listings.of("/b", nodes["/b"]) is not first["/b"]
+    monkeypatch.setattr(limits, "LISTINGS_BYTES_MAX", 1)
+    assert names_in(listings.of("/c", nodes["/c"])) == NAMES
