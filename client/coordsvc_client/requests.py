@@ -165,9 +165,9 @@ class RequestQueue:
         if len(self.unsent) > 2 * len(self.open) + TIDY_SLACK:
             self.unsent = deque(request for request in self.unsent if request.open)
 
-    def put_first(self) -> None:
-        """Send the request asked last before all others."""
-        self.unsent.rotate(1)
+    def put_first(self, count: int = 1) -> None:
+        """Send the `count` requests asked last before all others."""
+        self.unsent.rotate(count)
 
     def fill(self, out: list[bytes], revision: int, now: int) -> None:
         """Append to `out` what the window allows to send at `now`.

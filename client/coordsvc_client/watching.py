@@ -141,11 +141,12 @@ class WatchTable:
         self._by_id: dict[int, Watch] = {}  # of this connection
 
     def begin(self) -> None:
-        """Set all watches up: a connection is open."""
+        """Set all watches up, before all else: no answer is to pass what they have missed."""
         self._connected = True
         self.shown = 0
         for watch in self._all:
             self._arm(watch)
+        self._requests.put_first(len(self._all))
 
     def end(self) -> None:
         """Note how far each watch has come: the connection is gone."""

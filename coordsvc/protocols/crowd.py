@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Protocol
 
 from coordsvc.base import limits
-from coordsvc.protocols.talk import Talk
 
 FEW: Final = 32
 """An answer that looks at no more nodes, claims or sessions does not wait for long ones."""
@@ -20,6 +19,17 @@ LOOK_BYTES: Final = 16
 """To look at one of them takes as long as to pack so many bytes."""
 _ANSWER_BYTES: Final = 256
 """What it weighs to take up an answer at all, also one that nobody waits for any more."""
+
+
+class Asker(Protocol):
+    """A conversation that may have to wait."""
+
+    @property
+    def clogged(self) -> bool:
+        """Whether so much has come behind what waits that no more is read."""
+
+    def vouch(self) -> None:
+        """Count the client as heard from."""
 
 
 class Crowd:
@@ -31,15 +41,18 @@ class Crowd:
         self._share = share
         self.room = share
         """Bytes; who answers takes from it. While any wait there is none, so nobody passes them."""
-        self.waiting: OrderedDict[Talk, deque[Callable[[], None]]] = OrderedDict()
+        self.waiting: OrderedDict[Asker, deque[Callable[[], None]]] = OrderedDict()
 
-    def wait(self, talk: Talk, answer: Callable[[], None]) -> None:
+    def wait(self, talk: Asker, answer: Callable[[], None]) -> None:
         """Have `answer` called when there is room, behind what waits of the same connection."""
         self.waiting.setdefault(talk, deque()).append(answer)
 
     def go_on(self) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""
         self.room, waiting = self._share, self.waiting
+        for talk in waiting:
+            if talk.clogged:
+                talk.vouch()
         while waiting and self.room > 0:
             talk, answers = waiting.popitem(last=False)
             answer = answers.popleft()

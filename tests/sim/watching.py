@@ -41,16 +41,18 @@ class Watching:
         client.conversation.watches.add(self._watch)
 
     def _started(self) -> None:
-        checker = self._client.observer.watches
-        if self._name:
-            checker.moved(self._name, self._client.connection)
-            return
-        self._begin(self._watch.since)
+        if not self._name:
+            self._begin(self._watch.since)
 
     def note_cut(self) -> None:
-        """Nothing more is due if the client was told that the history is cut."""
+        """Nothing more is due if the client was told that the history is cut; else all of it is.
+
+        Also on a new connection, where the watch may not be set up yet.
+        """
         if self._watch.resync:
             self._forget()
+        elif self._name:
+            self._client.observer.watches.moved(self._name, self._client.connection)
 
     def _forget(self) -> None:
         if self._name:

@@ -19,11 +19,13 @@ def is_ping(body: bytes) -> bool:
 class Backlog:
     """Their bodies, in the order in which they came."""
 
-    __slots__ = ("_bytes", "bodies")
+    __slots__ = ("_bytes", "bodies", "watches")
 
     def __init__(self) -> None:
         self.bodies: list[bytes] = []
         self._bytes = 0
+        self.watches = 0
+        """How many are first."""
 
     def add(self, bodies: list[bytes]) -> float:
         """Keep these too; return how full it is: above 1 no more should be read."""

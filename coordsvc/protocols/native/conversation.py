@@ -124,6 +124,11 @@ class NativeConversation(Client, Talk):
         except HelloError as refusal:
             self.rejected(refusal.code, refusal.text)
 
+    def vouch(self) -> None:
+        """Count the client as heard from: it is clogged, and its pings are not read."""
+        if self.session and not self.closed:
+            self._replica.touch(self.session, self._replica.now)
+
     def lost(self) -> None:
         """The connection is gone."""
         self._stage, self.closed = _CLOSED, True
@@ -421,9 +426,10 @@ class NativeConversation(Client, Talk):
 
     def _watch(self, watch: Watch) -> None:
         if watching.must_wait(self._hall, watch):
-            self._stage = _HOLDING
+            self._stage, self._backlog = _HOLDING, self._backlog or Backlog()
+            self._backlog.watches += 1
             self._reading += 1
-            self._hall.crowd.wait(self, partial(self._watch_at_last, watch))
+            self._hall.crowd.wait(self, partial(self._watch_at_last, watch, self._backlog))
             return
         if watch.since and self._looks > limits.LOOKS_MAX:
             self.refused(watch.serial, codes.OVERLOADED, "too much of the past at once")
@@ -441,10 +447,11 @@ class NativeConversation(Client, Talk):
                 break  # to offer it all the rest would take long
             self.notify(watch.serial, event if watch.with_data else without_data(event))
 
-    def _watch_at_last(self, watch: Watch) -> None:
-        if self._stage != _CLOSED:
+    def _watch_at_last(self, watch: Watch, backlog: Backlog) -> None:
+        self.serve(watch)
+        backlog.watches -= 1
+        if self._stage == _HOLDING and not backlog.watches:
             self._stage = _OPEN
-            self.serve(watch)
             self._take_backlog()
 
     def _unwatch(self, read: Read) -> None:

@@ -104,7 +104,8 @@ class Answers:
             if watch:
                 self._watches.set(path, CHILD)
             stat = stat_at(self._hall, path, node) if op == numbers.GET_CHILDREN2 else b""
-            return reply(xid, machine.revision, self._hall.listings.of(path, node) + stat)
+            names = self._hall.listings.of(machine, path, node)
+            return reply(xid, machine.revision, names + stat)
         if op in SET_WATCHES:
             watches = read_set_watches(Reader(frame, 8), op)
             missed = b"".join(

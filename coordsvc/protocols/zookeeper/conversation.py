@@ -13,21 +13,13 @@ from typing import Final
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.protocols.zookeeper import numbers, readonly, surveys
+from coordsvc.protocols.zookeeper import jute, numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, Answers, event_frame, failure, reply
 from coordsvc.protocols.zookeeper.connecting import Connecting
 from coordsvc.protocols.zookeeper.crowding import waits_for_room
 from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall, error_of
 from coordsvc.protocols.zookeeper.identification import Identification
-from coordsvc.protocols.zookeeper.jute import (
-    HEADER,
-    FrameLengthError,
-    FrameSplitter,
-    JuteError,
-    Reader,
-    pack_frame,
-    pack_string,
-)
+from coordsvc.protocols.zookeeper.jute import HEADER, FrameSplitter, JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.line import ALONE, IN_LINE, Line
 from coordsvc.protocols.zookeeper.operators.facts import ConnectionFacts
@@ -168,7 +160,7 @@ class ZooKeeperConversation(Client, Answering):
             return
         try:
             frames = self._splitter.split(data)
-        except FrameLengthError:
+        except jute.FrameLengthError:
             self._close()
             return
         self._heard_at = now
@@ -208,7 +200,7 @@ class ZooKeeperConversation(Client, Answering):
             self._close()
             return
         self._stage, self._read_only, self.session = _OPEN, True, response.session
-        self._send(pack_frame(pack_connect_response(response)))
+        self._send(jute.pack_frame(pack_connect_response(response)))
 
     def _refuse(self, xid: int, op: int) -> bool:
         """Do nothing that would need a quorum; False if the line must be empty before."""
@@ -229,11 +221,15 @@ class ZooKeeperConversation(Client, Answering):
     def go_on(self) -> None:
         """Answer what has waited for room; to be called when everything was sent."""
         if (self._line.waiting or self._held) and self._stage == _OPEN and not self._is_stuffed:
-            if self.clogged:  # its pings are not read: that it takes answers stands for them
-                self._heard_at = self._replica.now
-                self._replica.touch(self.session, self._heard_at)
+            if self.clogged:  # that it takes answers stands for its pings
+                self.vouch()
             self._advance()
             self._take_held()
+
+    def vouch(self) -> None:
+        """Count the client as heard from: it is clogged, and its pings are not read."""
+        self._heard_at = self._replica.now
+        self._replica.touch(self.session, self._heard_at)
 
     def _take(self, frame: bytes) -> None:
         """Look at a frame, or leave it until what is in line has been answered."""
@@ -404,7 +400,7 @@ class ZooKeeperConversation(Client, Answering):
         except JuteError:
             self._fail_in_line(xid, numbers.MARSHALLING_ERROR)
             return
-        sync = Later(xid, pack_string(path))
+        sync = Later(xid, jute.pack_string(path))
         self._wait_for(sync)
         replica = self._replica
         replica.read(self, 0, sync, consistency=ops.LINEARIZABLE, min_revision=0, now=replica.now)

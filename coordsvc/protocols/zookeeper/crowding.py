@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, Protocol
 
 from coordsvc.base import limits
-from coordsvc.protocols.crowd import FEW
+from coordsvc.protocols.crowd import FEW, Asker
 from coordsvc.protocols.zookeeper import numbers
-from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall
+from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import HEADER, JuteError
 from coordsvc.protocols.zookeeper.reads import path_and_watch
 from coordsvc.state.znode import Znode
@@ -18,7 +18,14 @@ SHORT_BYTES: Final = 4 * limits.KIB
 _OF_A_NODE: Final = frozenset({numbers.GET_DATA, numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 
 
-def waits_for_room(hall: ZooKeeperHall, talk: Answering, request: object) -> bool:
+class Resuming(Asker, Protocol):
+    """A conversation that keeps what it could not answer."""
+
+    def go_on(self) -> None:
+        """Take it up again."""
+
+
+def waits_for_room(hall: ZooKeeperHall, talk: Resuming, request: object) -> bool:
     """Tell whether `request` is a frame to be answered later; `talk` is had to go on then."""
     crowd = hall.crowd
     if crowd.room > 0 or type(request) is not bytes:

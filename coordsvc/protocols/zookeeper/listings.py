@@ -6,46 +6,56 @@ A children watch tells only that something has changed: each of its clients then
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Index
 from coordsvc.base.paths import ROOT
 from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper.jute import INT, pack_vector
+from coordsvc.state.history import History
+from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
+
+KEPT_BYTES: Final = 400
+"""What it takes to keep a listing, beside its names and its path."""
 
 
 class _Kept(NamedTuple):
-    as_of: tuple[Znode, Index, int]
-    """The node, which a state that was built anew has not; its pzxid; and how many children it
-    had, for an import adds them without a change of its numbers."""
+    as_of: tuple[Index, int]
+    """The node's pzxid, and how many children it had: an import adds them without a new pzxid."""
     packed: bytes
+    size: int
+    """Bytes, with its path and what it takes to keep it."""
 
 
 class Listings:
     """Those that were asked for last, up to limits.LISTINGS_BYTES_MAX."""
 
-    __slots__ = ("_bytes", "_kept")
+    __slots__ = ("_bytes", "_history", "_kept")
 
     def __init__(self) -> None:
         self._kept: OrderedDict[str, _Kept] = OrderedDict()
         self._bytes = 0
+        self._history: History | None = None
 
-    def of(self, path: str, node: Znode) -> bytes:
+    def of(self, machine: StateMachine, path: str, node: Znode) -> bytes:
         """Return the vector of the names of the children of `node`, which is at `path`."""
         count = len(node.children or ())
         if count <= FEW:
             return _packed(path, node)
-        as_of, kept = (node, node.pzxid, count), self._kept.pop(path, None)
+        if machine.history is not self._history:  # a rebuilt state has another, and it is small
+            self._history, self._kept, self._bytes = machine.history, OrderedDict(), 0
+        as_of, kept = (node.pzxid, count), self._kept.pop(path, None)
         if kept is not None:
-            self._bytes -= len(kept.packed)
+            self._bytes -= kept.size
         if kept is None or kept.as_of != as_of:
-            kept = _Kept(as_of, _packed(path, node))
+            packed = _packed(path, node)
+            kept = _Kept(as_of, packed, len(packed) + len(path) + KEPT_BYTES)
         self._kept[path] = kept
-        self._bytes += len(kept.packed)
+        self._bytes += kept.size
         while self._bytes > limits.LISTINGS_BYTES_MAX:
-            self._bytes -= len(self._kept.popitem(last=False)[1].packed)
+            self._bytes -= self._kept.popitem(last=False)[1].size
         return kept.packed
 
 

@@ -170,13 +170,14 @@ class Reads:
 
     def _part(self, op: int, path: str, who: Who) -> bytes:
         """Return one result of a multiRead."""
+        hall, machine = self._hall, self._hall.replica.machine
         try:
-            node = node_at(self._hall.replica.machine, path, who)
+            node = node_at(machine, path, who)
         except ReadError as failed:
             header = pack_multi_header(numbers.ERROR, done=False, error=failed.error)
             return header + INT.pack(failed.error)
-        hall = self._hall
-        body = data_of(hall, path, node) if op == numbers.GET_DATA else hall.listings.of(path, node)
+        get_data = op == numbers.GET_DATA
+        body = data_of(hall, path, node) if get_data else hall.listings.of(machine, path, node)
         return pack_multi_header(op, done=False, error=0) + body
 
 

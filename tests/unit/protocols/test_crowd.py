@@ -3,6 +3,13 @@ from functools import partial
 from coordsvc.protocols.crowd import Crowd
 
 
+class Name(str):
+    """Of a connection."""
+
+    __slots__ = ()
+    clogged = False
+
+
 def made_by_turn(crowd, asked):
     """Have each (connection, bytes) wait; return whose answers each turn makes."""
     turns = []
@@ -12,7 +19,7 @@ def made_by_turn(crowd, asked):
         crowd.room -= size
 
     for talk, size in asked:
-        crowd.wait(talk, partial(answer, talk, size))
+        crowd.wait(Name(talk), partial(answer, talk, size))
     while crowd.waiting:
         turns.append([])
         crowd.go_on()

@@ -6,6 +6,7 @@ import ssl
 from collections import deque
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPIDLE
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -424,8 +425,8 @@ async def test_long_answers_that_wait_are_made_a_share_a_turn_until_they_are_don
         crowd.room = 0
 
     crowd.room = 0
-    for talk in range(5):
-        crowd.wait(talk, answer)
+    for _ in range(5):
+        crowd.wait(Mock(clogged=False), answer)
     assert port.owes
     port.flush()
     assert len(made) == 1
@@ -438,7 +439,7 @@ async def test_a_zookeeper_client_that_finds_no_room_when_it_goes_on_gets_a_turn
     crowd, answered = port.zookeeper.crowd, asyncio.Event()
 
     class Talk:
-        unsent_bytes = 0
+        unsent_bytes, clogged = 0, False
 
         def go_on(self):
             crowd.room = 0

@@ -15,9 +15,10 @@ from tests.unit.replica.conftest import Cluster
 class Wire:
     """A client, connected to one member."""
 
-    def __init__(self, cluster, client, at):
+    def __init__(self, cluster, client, at, *, is_crowded=False):
         self.cluster, self.client = cluster, client
         self.hall = Hall(cluster[at], Pages(), [], lambda name: f"{name}:1", "one", 1_000, 60_000)
+        self.hall.crowd.room *= not is_crowded
         self.talk = NativeConversation(self.hall, "10.0.0.1:9")
         client.begin(cluster.now)
         self.run()
@@ -154,3 +155,20 @@ def test_a_watch_that_is_ended_before_it_stood_leaves_nothing():
     cluster.advance(300)
     wire.run()
     assert len(cluster[at].watches) == 0
+
+
+@pytest.mark.parametrize("is_crowded", [False, True])
+@pytest.mark.parametrize("consistency", [ops.LINEARIZABLE, ops.SEQUENTIAL])
+def test_what_is_asked_again_does_not_pass_what_a_watch_has_missed(consistency, is_crowded):
+    cluster = Cluster()
+    writer, watcher = cluster.client(cluster.leader), Watcher(with_session=True)
+    Wire(cluster, watcher, cluster.leader).cut()
+    watcher.requests.read(
+        ops.GET, ("/x",), lambda *_: watcher.told.append("read"), consistency=consistency
+    )
+    writer.put("/x", b"missed")
+    cluster.settle()
+    wire = Wire(cluster, watcher, cluster.leader, is_crowded=is_crowded)
+    wire.hall.crowd.go_on()
+    wire.run()
+    assert watcher.told == ["started", "started", (ops.CREATED, b"missed"), "read"]

@@ -62,6 +62,30 @@ def test_its_session_is_kept_and_hears_who_leads(house, guest, since):
     assert touched == [guest.talk.session]
 
 
+def test_the_session_is_kept_too_while_its_pings_are_not_read(house, guest, since):
+    house.hall.crowd.room = 0
+    for _ in range(2):
+        house.hall.crowd.wait(house.guest().talk, lambda: None)
+    watch(guest, since)
+    touched = []
+    for clogged in (False, True):
+        assert guest.talk.clogged is clogged
+        house.replica.touch = lambda session, _now: touched.append(session)
+        house.hall.crowd.go_on()
+        assert touched == [guest.talk.session] * clogged
+        for _ in range(0 if clogged else 5):
+            guest.put("/c", bytes(limits.DATA_BYTES_MAX))
+        touched.clear()
+
+
+def test_what_is_behind_two_waits_for_both(house, guest, since):
+    house.hall.crowd.room = 0
+    one, two = (guest.read(ops.WATCH, path, ops.WATCH_NODE, since, False) for path in ("/a", "/b"))
+    house.turn()
+    read = guest.read(ops.GET, "/b", consistency=ops.STALE)
+    assert told(guest.hear()) == [one, "/a", two, "/b", read]
+
+
 def test_one_without_a_past_does_not_wait(house, guest, since):
     house.hall.crowd.room = 0
     serials = [watch(guest, 0), watch(guest, house.replica.applied)]

@@ -75,6 +75,18 @@ def test_what_comes_behind_one_keeps_its_place(house, guests):
     assert [(each.xid, each.stat.version) for each in answers] == [(read, 0), (write, 1)]
 
 
+def test_who_waits_and_is_not_read_any_more_keeps_its_session(house, guests):
+    house.hall.crowd.room, guest = 0, guests[-1]
+    for each in guests:
+        each.send(numbers.GET_DATA, LONG)
+    for _ in range(5):
+        guest.send(numbers.SET_DATA, records.pack_set_data("/long", bytes(1_000_000), -1))
+    touched = []
+    house.replica.touch = lambda session, _now: touched.append(session)
+    house.hall.crowd.go_on()
+    assert touched == [guest.session]
+
+
 def test_one_behind_a_sync_waits_too(house, guests):
     house.hall.crowd.room, guest = 0, guests[0]
     sync = guest.send(numbers.SYNC, pack_string("/long"))

@@ -1,9 +1,13 @@
+import sys
+
 from coordsvc.base import limits
 from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper.jute import Reader
-from coordsvc.protocols.zookeeper.listings import Listings
+from coordsvc.protocols.zookeeper.listings import KEPT_BYTES, Listings
+from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
 
+MACHINE = StateMachine()
 NAMES = [f"n{number}" for number in range(FEW + 1)]
 
 
@@ -19,9 +23,16 @@ def names_in(packed):
 
 def test_all_who_ask_get_what_was_packed_for_the_first():
     listings, node = Listings(), parent("/a")
-    packed = listings.of("/a", node)
+    packed = listings.of(MACHINE, "/a", node)
     assert names_in(packed) == NAMES
-    assert listings.of("/a", node) is packed
+    assert listings.of(MACHINE, "/a", node) is packed
+
+
+def test_the_node_is_not_kept_alive():
+    listings, node = Listings(), parent("/a")
+    references = sys.getrefcount(node)
+    listings.of(MACHINE, "/a", node)
+    assert sys.getrefcount(node) == references
 
 
 def test_a_child_that_takes_the_place_of_another_is_seen(guest):
@@ -36,19 +47,22 @@ def test_a_child_that_takes_the_place_of_another_is_seen(guest):
 
 def test_so_is_one_that_was_imported_and_a_state_that_was_built_anew():
     listings, node = Listings(), parent("/a")
-    listings.of("/a", node)
+    listings.of(MACHINE, "/a", node)
     node.children["/a/imported"] = None
-    assert names_in(listings.of("/a", node)) == [*NAMES, "imported"]
-    assert names_in(listings.of("/a", parent("/a", [*NAMES, "right"]))) == [*NAMES, "right"]
+    assert names_in(listings.of(MACHINE, "/a", node)) == [*NAMES, "imported"]
+    right = [*NAMES, "right"]
+    assert names_in(listings.of(StateMachine(), "/a", parent("/a", right))) == right
 
 
 def test_what_was_asked_for_longest_ago_gives_way(monkeypatch):
     listings, nodes = Listings(), {path: parent(path) for path in ("/a", "/b", "/c")}
-    first = {path: listings.of(path, nodes[path]) for path in ("/a", "/b")}
-    monkeypatch.setattr(limits, "LISTINGS_BYTES_MAX", 2 * len(first["/a"]))
+    first = {path: listings.of(MACHINE, path, nodes[path]) for path in ("/a", "/b")}
+    monkeypatch.setattr(
+        limits, "LISTINGS_BYTES_MAX", 2 * (len(first["/a"]) + len("/a") + KEPT_BYTES)
+    )
     for path in ("/a", "/c"):
-        listings.of(path, nodes[path])
-    assert listings.of("/a", nodes["/a"]) is first["/a"]
-    assert listings.of("/b", nodes["/b"]) is not first["/b"]
+        listings.of(MACHINE, path, nodes[path])
+    assert listings.of(MACHINE, "/a", nodes["/a"]) is first["/a"]
+    assert listings.of(MACHINE, "/b", nodes["/b"]) is not first["/b"]
     monkeypatch.setattr(limits, "LISTINGS_BYTES_MAX", 1)
-    assert names_in(listings.of("/c", nodes["/c"])) == NAMES
+    assert names_in(listings.of(MACHINE, "/c", nodes["/c"])) == NAMES
