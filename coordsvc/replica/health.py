@@ -233,13 +233,17 @@ class Health:
     def _on_rebuild_request(
         self, peer: NodeId, message: messages.RebuildRequest, now: Millis, effects: Effects
     ) -> None:
-        """Send the latest snapshot; if it is too old have one taken, for the next request."""
+        """Send the latest snapshot; if it is too old have one taken, for the next request.
+
+        It need not reach the entries in memory, which under load none does: the peer has its log.
+        """
         if self.differs or not self._host.leading:
             return
-        if self._snapshots.compaction.last >= message.applied:
-            self._snapshots.send_to(peer, now, effects)
+        compaction = self._snapshots.compaction
+        if compaction.last >= message.applied and not compaction.lost:
+            self._snapshots.send_latest(peer, now, effects)
         else:
-            self._snapshots.compaction.ask()
+            compaction.ask()
 
     def rebuilt(self, index: Index) -> None:
         """The state was replaced by the leader's at `index`."""

@@ -121,7 +121,12 @@ class SnapshotTraffic:
         if self.compaction.lost or self._raft.snapshot.index < self._raft.first_index - 1:
             self._waiting[peer] = None
             self.compaction.ask()
-        elif self._sender.start(peer, now) and not self.held:
+        else:
+            self.send_latest(peer, now, effects)
+
+    def send_latest(self, peer: NodeId, now: Millis, effects: Effects) -> None:
+        """Begin to send the newest snapshot, wherever it ends, unless one is on its way."""
+        if self._sender.start(peer, now) and not self.held:
             effects.read_snapshot.append(ReadSnapshot(peer, 0, 0))
 
     def piece(

@@ -6,6 +6,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
 from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
 from coordsvc.replica.health import COMPARE_MS
+from coordsvc.replica.snapshots import TRIM_EVERY
 
 RESERVE = 64 * 2**20
 
@@ -144,6 +145,25 @@ def test_a_follower_that_differs_stops_serving_and_is_rebuilt(make_cluster, thro
     again.put("/again")
     cluster.settle()
     assert again.answers[1].code == codes.OK
+
+
+def test_it_is_rebuilt_although_much_is_written_during_each_snapshot(cluster, monkeypatch):
+    leader, victim = cluster.members[cluster.leader], cluster.followers[0]
+    client = cluster.client(cluster.leader)
+    corrupt(cluster, victim)
+    fill(cluster, client, CHECKPOINT_EVERY)
+    finish, begun = leader.take_snapshot, []
+    monkeypatch.setattr(leader, "take_snapshot", begun.append)
+    watch_for(cluster, lambda: begun)
+    assert differing(cluster) == [victim]
+    for _ in range(3):
+        fill(cluster, client, 2 * TRIM_EVERY)
+        if begun:
+            assert leader.replica.raft.first_index > begun[0].meta.index + 1
+            finish(begun.pop())
+        compared(cluster)
+    assert (differing(cluster), begun) == ([], [])
+    assert len(digests_of(cluster)) == 1
 
 
 def watch_for(cluster, what, patience_ms=20_000):
