@@ -29,7 +29,8 @@ BUSY_S: Final = 0.02
 TAIL_KEYS: Final = 3_000
 """The collector is called when half of so many keys at the end of a table are new."""
 ENTRIES_MAX: Final = 30_000
-"""And after so many entries, if the tree has as many nodes: its log is seldom cut by a snapshot."""
+"""And after so many entries, if as many are kept in memory. Of fewer there are never more new ones,
+and to look at those again and again would make no pause shorter."""
 
 Table: TypeAlias = dict[str, Znode] | dict[str, Lock] | dict[SessionId, Session]
 """Its keys are in the order in which they came."""
@@ -39,10 +40,14 @@ class Collector:
     """Has new objects looked at before they are many."""
 
     def __init__(
-        self, machine: Callable[[], StateMachine], cpu_s: Callable[[], float] = time.thread_time
+        self,
+        machine: Callable[[], StateMachine],
+        entries: Callable[[], int],
+        cpu_s: Callable[[], float] = time.thread_time,
     ) -> None:
-        """Prepare; `cpu_s` tells how long the loop has worked."""
+        """Prepare; `entries` tells how many are in memory, `cpu_s` how long the loop has worked."""
         self._machine = machine
+        self._entries = entries
         self._cpu_s = cpu_s
         self._looked_at_s = cpu_s()
         self._revision, self._known = machine().revision, self._tails()
@@ -64,7 +69,7 @@ class Collector:
         if self._cpu_s() < self._looked_at_s + BUSY_S:
             return
         machine = self._machine()
-        log_is_long = min(machine.revision - self._revision, len(machine.tree)) > ENTRIES_MAX
+        log_is_long = min(machine.revision - self._revision, self._entries()) > ENTRIES_MAX
         if log_is_long or any(map(_has_new_tail, self._tables(), self._known)):
             gc.collect(1)
             self._revision, self._known = machine.revision, self._tails()

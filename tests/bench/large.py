@@ -63,7 +63,7 @@ class Filled:
         opened = self.machine.apply(1, 1_000, opening).opened
         assert opened is not None
         self._prefix = command_prefix(opened[0])
-        self._collector = collector.Collector(lambda: self.machine)
+        self._collector = collector.Collector(lambda: self.machine, entries=lambda: 0)
         self._look_at = 0.0
 
     def put(self, number: int) -> None:

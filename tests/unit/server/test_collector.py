@@ -38,13 +38,15 @@ def new_nodes():
 class Node:
     """A state machine that is always busy, and its collector."""
 
-    def __init__(self, count=MANY):
+    def __init__(self, entries=0):
         self.cell = cell = Cell()
         self.session = cell.open()
-        for number in range(count):
+        for number in range(MANY):
             cell.put(self.session, f"/{number}")
         gc.collect(1)
-        self.watch = collector.Collector(lambda: cell.machine, itertools.count().__next__)
+        self.watch = collector.Collector(
+            lambda: cell.machine, lambda: entries, itertools.count().__next__
+        )
 
     def calls_during(self, step):
         before = collections()
@@ -88,10 +90,10 @@ def test_writes_and_what_passes_cost_no_collection():
     assert node.calls_during(work) == 0
 
 
-@pytest.mark.parametrize(("count", "calls"), [(MANY, 3), (10, 0)])
-def test_the_long_log_of_a_large_tree_is_looked_at_in_parts(monkeypatch, count, calls):
+@pytest.mark.parametrize(("entries", "calls"), [(MANY, 3), (10, 0)])
+def test_a_log_that_is_long_in_memory_is_looked_at_in_parts(monkeypatch, entries, calls):
     monkeypatch.setattr(collector, "ENTRIES_MAX", 60)
-    node = Node(count)
+    node = Node(entries)
     assert (
         node.calls_during(lambda _: node.cell.do(node.session, ops.SET, "/0", b"", -1, [])) == calls
     )
@@ -99,7 +101,7 @@ def test_the_long_log_of_a_large_tree_is_looked_at_in_parts(monkeypatch, count, 
 
 def test_a_node_at_rest_does_not_even_look():
     cell, asked = Cell(), []
-    watch = collector.Collector(lambda: asked.append(None) or cell.machine, lambda: 0.0)
+    watch = collector.Collector(lambda: asked.append(None) or cell.machine, int, lambda: 0.0)
     asked.clear()
     watch.look()
     assert not asked
@@ -115,6 +117,7 @@ async def test_a_server_looks_as_long_as_it_runs(tmp_path, monkeypatch):
         assert gc.get_threshold()[:2] == collector.THRESHOLDS[:2]
         for _ in range(3):
             await asyncio.wait_for(looks.get(), 5)
+        assert server.collector._entries() == server.replica.raft.last_index
     finally:
         await server.stop()
     left = looks.qsize()
