@@ -15,6 +15,7 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from coordsvc.base.ids import SessionId
+from coordsvc.server.counters import Histogram
 from coordsvc.state.locks import Lock
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.sessions import Session
@@ -36,6 +37,25 @@ Table: TypeAlias = dict[str, Znode] | dict[str, Lock] | dict[SessionId, Session]
 """Its keys are in the order in which they came."""
 
 
+class Pauses:
+    """How long the collector has held this process, in seconds of CPU; one of `gc.callbacks`."""
+
+    def __init__(self, cpu_s: Callable[[], float] = time.thread_time) -> None:
+        self.histogram = Histogram()
+        self.longest_s = 0.0
+        self._cpu_s = cpu_s
+        self._began_s = 0.0
+
+    def __call__(self, phase: str, _told: dict[str, int]) -> None:
+        """Note that a collection starts or stops, in whichever thread."""
+        if phase == "start":
+            self._began_s = self._cpu_s()
+            return
+        seconds = self._cpu_s() - self._began_s
+        self.histogram.observe(seconds)
+        self.longest_s = max(self.longest_s, seconds)
+
+
 class Collector:
     """Has new objects looked at before they are many."""
 
@@ -46,6 +66,7 @@ class Collector:
         cpu_s: Callable[[], float] = time.thread_time,
     ) -> None:
         """Prepare; `entries` tells how many are in memory, `cpu_s` how long the loop has worked."""
+        self.pauses = Pauses()
         self._machine = machine
         self._entries = entries
         self._cpu_s = cpu_s
@@ -57,12 +78,15 @@ class Collector:
     def start(self) -> None:
         """Set the thresholds of this process, and begin to look."""
         gc.set_threshold(*THRESHOLDS)
+        gc.callbacks.append(self.pauses)
         self._look_on()
 
     def close(self) -> None:
         """Look no more."""
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None
+            gc.callbacks.remove(self.pauses)
 
     def look(self) -> None:
         """Collect among the new objects, if many of them have stayed."""

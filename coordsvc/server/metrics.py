@@ -123,6 +123,11 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         lambda s: sum(len(lock.queue) for lock in s.replica.machine.locks.by_path.values()),
     ),
     ("client_connections", "Open client connections.", lambda s: s.counters.client_connections),
+    (
+        "gc_pause_max_seconds",
+        "The most CPU that one run of the garbage collector has taken since the start.",
+        lambda s: s.collector.pauses.longest_s,
+    ),
 )
 
 COUNTERS: Final[tuple[tuple[str, str, Number], ...]] = (
@@ -158,6 +163,11 @@ HISTOGRAMS: Final[tuple[tuple[str, str, Callable[[Server], Histogram]], ...]] = 
         lambda s: s.counters.snapshot_seconds,
     ),
     ("loop_lag_seconds", "How late timers fire.", lambda s: s.counters.loop_lag),
+    (
+        "gc_pause_seconds",
+        "How much CPU a run of the garbage collector takes; all else waits meanwhile.",
+        lambda s: s.collector.pauses.histogram,
+    ),
 )
 
 

@@ -12,7 +12,6 @@ import os
 import subprocess
 import sys
 import time
-from dataclasses import dataclass, field
 from statistics import median
 
 from coordsvc.base.vocabulary import ops
@@ -32,24 +31,6 @@ WRITES_PER_CHUNK = 50
 BURSTS, BURST = 101, 200
 PAUSE_MS_MAX = 20.0
 SNAPSHOT_SHARE_MAX = 0.25
-
-
-@dataclass(slots=True)
-class Pauses:
-    """How long the garbage collector stopped everything, in ms, by generation."""
-
-    longest_ms: list[float] = field(default_factory=lambda: [0.0] * 3)
-    _began: float = 0.0
-
-    def __call__(self, phase: str, told: dict[str, int]) -> None:
-        """Be called by the collector."""
-        now = time.thread_time()
-        if phase == "start":
-            self._began = now
-        else:
-            generation = told["generation"]
-            took = (now - self._began) * 1000
-            self.longest_ms[generation] = max(self.longest_ms[generation], took)
 
 
 class Filled:
@@ -119,7 +100,7 @@ def turn_over(filled: Filled, count: int) -> None:
 
 def weigh(count: int) -> list[str]:
     """Return a row about a tree of `count` nodes."""
-    pauses = Pauses()
+    pauses = collector.Pauses()
     gc.freeze()
     gc.set_threshold(*collector.THRESHOLDS)
     gc.callbacks.append(pauses)
@@ -132,7 +113,7 @@ def weigh(count: int) -> list[str]:
     share = max(0, peak - before - grown) / grown
     log_bytes = filled.log_bytes / filled.index
     turn_over(filled, count)
-    worst = max(pauses.longest_ms)
+    worst = pauses.longest_s * 1000
     ratio = apply_ratio(filled, count)
     is_fine = max(worst, longest_ms) <= PAUSE_MS_MAX and share <= SNAPSHOT_SHARE_MAX
     return [

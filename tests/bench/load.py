@@ -14,18 +14,18 @@ import os
 import sys
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 
 import uvloop
 
 from coordsvc_client import Client, connect
 from coordsvc_client.wire import codes, ops
-from tests.bench import proc, watchers
+from tests.bench import proc, turnover, watchers
 from tests.bench.awaited import Worker
 from tests.bench.bare import Bare, connect_bare
 from tests.bench.crowd import REQUEST_S, SESSION_S, close_clients, connect_clients
 from tests.bench.figures import quantile
-from tests.bench.flows import FLOWS, ROOT, Json, Run, key
+from tests.bench.flows import FLOWS, Json, Run, key
 from tests.bench.tally import Tally
 
 FILL_WINDOW = 512
@@ -37,8 +37,6 @@ FANOUT_PAUSE_S = 0.02
 FANOUT_WARM_UP = 5
 FANOUT_SETUP_S_MAX = 120.0
 PINGS_PER_TIMEOUT = 3
-WATCHES_PER_CONNECTION = 1_000
-WATCHES_AT_ONCE = 100
 
 
 class Snap:
@@ -82,6 +80,7 @@ class Generator:
         self._shape: tuple[object, ...] = ()
         self._sessions: list[Bare] = []
         self._watching: list[Bare] = []
+        self._idle: list[Bare] = []
         self._pinging: asyncio.Task[None] | None = None
 
     async def clients(self, addresses: list[str], count: int) -> list[Client]:
@@ -126,8 +125,7 @@ class Generator:
         """Create `first` to `last` children of `parent`, with parents as needed."""
         (client,) = await self.clients(_addresses(job)[:1], 1)
         value = b"v" * int(str(job["value_bytes"]))
-        numbers = iter(range(int(str(job["first"])), int(str(job["last"]))))
-        template, fan = str(job["template"]), int(str(job["fan"]))
+        paths = _paths(job)
         started = time.perf_counter()
         quiet = asyncio.Event()
         errors: Counter[str] = Counter()
@@ -135,10 +133,9 @@ class Generator:
 
         def ask() -> None:
             nonlocal open_
-            number = next(numbers, None)
-            if number is not None:
+            path = next(paths, None)
+            if path is not None:
                 open_ += 1
-                path = template.format(number=number, branch=number // fan)
                 client.submit(ops.PUT, (path, value, True, ()), answered)
             elif not open_:
                 quiet.set()
@@ -260,19 +257,26 @@ class Generator:
 
     async def hold_watches(self, job: Json) -> Json:
         """Have so many watches in all, on nodes that nobody writes, over a few connections."""
-        wanted, per = int(str(job["watches"])), WATCHES_PER_CONNECTION
         for bare in self._watching:
             bare.close()
-        self._watching = await connect_bare(_addresses(job), -(-wanted // per))
-        for number in range(wanted):
-            bare = self._watching[number // per]
-            serial = number % per + 1
-            path = f"{ROOT}/quiet{number}"
-            request = (ops.WATCH, serial, ops.STALE, 0, path, ops.WATCH_NODE, 0, False)
-            if serial % WATCHES_AT_ONCE == 0 or number == wanted - 1:
-                await bare.ask(*request)
-            else:
-                bare.send(*request)
+        self._watching = await turnover.set_watches(_addresses(job), int(str(job["watches"])))
+        return {}
+
+    async def replace_watches(self, job: Json) -> Json:
+        """Hold so many watches, and then others in their place."""
+        await self.hold_watches(job)
+        await turnover.renew_watches(self._watching, int(str(job["watches"])))
+        return {}
+
+    async def replace_connections(self, job: Json) -> Json:
+        """Hold so many connections, and then others in their place."""
+        self._idle += await turnover.replace_connections(_addresses(job), int(str(job["count"])))
+        return {}
+
+    async def replace_nodes(self, job: Json) -> Json:
+        """Put new nodes in the place of those that `fill` has made."""
+        value = b"v" * int(str(job["value_bytes"]))
+        await turnover.replace_nodes(_addresses(job), _paths(job), value)
         return {}
 
 
@@ -307,6 +311,12 @@ def _addresses(job: Json, name: str = "addresses") -> list[str]:
     return found
 
 
+def _paths(job: Json) -> Iterator[str]:
+    template, fan = str(job["template"]), int(str(job["fan"]))
+    for number in range(int(str(job["first"])), int(str(job["last"]))):
+        yield template.format(number=number, branch=number // fan)
+
+
 def _pids(job: Json) -> dict[str, int]:
     found = job.get("pids", {})
     assert isinstance(found, dict)
@@ -325,6 +335,9 @@ async def serve() -> None:
         "once": generator.once,
         "hold_sessions": generator.hold_sessions,
         "hold_watches": generator.hold_watches,
+        "replace_watches": generator.replace_watches,
+        "replace_connections": generator.replace_connections,
+        "replace_nodes": generator.replace_nodes,
         "drop_clients": generator.drop_clients,
     }
     loop = asyncio.get_running_loop()

@@ -230,6 +230,7 @@ async def servers(tmp_path):
         await server.clients.close()
         await server.links.close()
         await server.driver.close()
+        server.collector.close()
         server.folder.close()
 
 

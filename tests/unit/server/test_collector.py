@@ -123,3 +123,10 @@ async def test_a_server_looks_as_long_as_it_runs(tmp_path, monkeypatch):
     left = looks.qsize()
     await asyncio.sleep(0.02)
     assert looks.qsize() == left
+
+
+def test_pauses_are_counted_and_the_longest_is_kept():
+    pauses = collector.Pauses(iter([1.0, 4.0, 10.0, 11.0]).__next__)
+    for phase in ("start", "stop") * 2:
+        pauses(phase, {})
+    assert (pauses.histogram.count, pauses.histogram.total_s, pauses.longest_s) == (2, 4.0, 3.0)
