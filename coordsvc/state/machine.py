@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import Final, TypeAlias
 
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, SessionId
@@ -39,6 +39,10 @@ from coordsvc.state.tree import Tree
 from coordsvc.state.turn import Outcome, Turn
 from coordsvc.state.writes import Writes
 from coordsvc.state.znode import STAT_KIND, STAT_OWNER
+
+_Handler: TypeAlias = Callable[["StateMachine", Turn, Command], Outcome]
+"""Not bound, nor are those of the parts: a state that referred to itself would stay in memory when
+a snapshot has taken its place."""
 
 
 def _nothing() -> image.Parts:
@@ -80,17 +84,16 @@ class StateMachine:
             history=self.history,
             digest=self._digest,
         )
-        self._handlers: Final[dict[type[Command], Callable[[Turn, Command], Outcome]]] = {
-            **self._writes.runners,
-            Transaction: self._transact,
-            Acquire: self._acquire,
-            Release: self._release,
-            Break: self._break,
-            Close: self._close,
-            OpenSession: self._open_session,
-            ExpireSession: self._expire_session,
-            Tick: self._tick,
-            EndSession: self._end_session,
+        self._handlers: Final[dict[type[Command], _Handler]] = {
+            Transaction: StateMachine._transact,
+            Acquire: StateMachine._acquire,
+            Release: StateMachine._release,
+            Break: StateMachine._break,
+            Close: StateMachine._close,
+            OpenSession: StateMachine._open_session,
+            ExpireSession: StateMachine._expire_session,
+            Tick: StateMachine._tick,
+            EndSession: StateMachine._end_session,
         }
         versions.check(parts.version)
         self.tree.version = parts.version
@@ -132,7 +135,7 @@ class StateMachine:
             kept.pop(0)
         if len(kept) >= limits.REPLIES_PER_SESSION_MAX:
             return self._apply_generally(entry)
-        applied = short_way(session, serial, request, index, self.time_ms)
+        applied = short_way(self._short_ways, session, serial, request, index, self.time_ms)
         if applied is None:
             return self._apply_generally(entry)
         replies.last_serial = serial
@@ -238,7 +241,10 @@ class StateMachine:
             command = parse(request, internal=turn.session == 0, version=self.version)
         except MalformedCommand as fault:
             return fault.code, fault.text
-        return self._handlers[type(command)](turn, command)
+        write = self._writes.runners.get(type(command))
+        if write is not None:
+            return write(self._writes, turn, command)
+        return self._handlers[type(command)](self, turn, command)
 
     def _answer_again(self, session: Session, serial: int) -> Applied:
         reply = session.replies.recall(serial)

@@ -25,7 +25,9 @@ from coordsvc.state.sessions import Session, SessionTable
 from coordsvc.state.tree import PROTECTED, Tree
 from coordsvc.state.znode import Znode
 
-ShortWay: TypeAlias = Callable[[Session, Serial, list[object], Index, Millis], Applied | None]
+ShortWay: TypeAlias = Callable[
+    ["ShortWays", Session, Serial, list[object], Index, Millis], Applied | None
+]
 
 _LASTING: Final = ops.EPHEMERAL
 """Nodes of a kind up to this one do not go by themselves, so the expiry knows nothing of them."""
@@ -62,12 +64,12 @@ class ShortWays:
         self.digest = digest
         """Of the version of the state that runs."""
         self.by_op: Final[dict[object, ShortWay]] = {
-            ops.CREATE: self._create,
-            ops.PUT: self._write,
-            ops.SET: self._write,
-            ops.DELETE: self._delete,
-            ops.ACQUIRE: self._acquire,
-            ops.RELEASE: self._release,
+            ops.CREATE: ShortWays._create,
+            ops.PUT: ShortWays._write,
+            ops.SET: ShortWays._write,
+            ops.DELETE: ShortWays._delete,
+            ops.ACQUIRE: ShortWays._acquire,
+            ops.RELEASE: ShortWays._release,
         }
 
     def _create(

@@ -33,22 +33,22 @@ class Writes:
     def __init__(self, tree: Tree, locks: LockTable) -> None:
         self._tree = tree
         self._locks = locks
-        self.runners: Final[dict[type[Command], Callable[[Turn, Command], Outcome]]] = {
-            Create: self._create,
-            Put: self._put,
-            Set: self._set,
-            Delete: self._delete,
-            CheckVersion: self._check_version,
-            CheckExists: self._check_exists,
-            CheckToken: self._check_token,
-            CheckData: self._check_data,
-            CheckMzxid: self._check_mzxid,
-            CheckCzxid: self._check_czxid,
+        self.runners: Final[dict[type[Command], Callable[[Writes, Turn, Command], Outcome]]] = {
+            Create: Writes._create,
+            Put: Writes._put,
+            Set: Writes._set,
+            Delete: Writes._delete,
+            CheckVersion: Writes._check_version,
+            CheckExists: Writes._check_exists,
+            CheckToken: Writes._check_token,
+            CheckData: Writes._check_data,
+            CheckMzxid: Writes._check_mzxid,
+            CheckCzxid: Writes._check_czxid,
         }
 
     def run(self, turn: Turn, step: Step) -> Outcome:
         """Do one step. If it fails it has changed nothing."""
-        return self.runners[type(step)](turn, step)
+        return self.runners[type(step)](self, turn, step)
 
     def _has_stale(self, guards: Guards) -> bool:
         return not all(self._locks.is_valid(path, token) for path, token in guards)

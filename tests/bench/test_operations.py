@@ -10,7 +10,6 @@ The bounds are a little above what is needed now. Raise one only with a reason t
 from __future__ import annotations
 
 import asyncio
-import gc
 from collections import Counter
 from collections.abc import Callable
 from itertools import cycle
@@ -29,6 +28,7 @@ from coordsvc_client.requests import Done
 from coordsvc_client.wire import codes, ops
 from tests.bench.bare import connect_bare
 from tests.bench.lockstep import OUTSTANDING, PATH, VALUE, Calls, Group
+from tests.garbage import left_in_cycles
 
 WRITES = 1_000
 BATCHES = WRITES // OUTSTANDING
@@ -293,13 +293,9 @@ async def test_a_write_needs_no_task_and_shares_syncs_and_socket_writes(
 async def test_connections_that_are_gone_leave_nothing_to_the_collector(
     servers: list[Server],
 ) -> None:
-    # What has survived two looks of the collector is never looked at again (server/collector).
     leader = await leader_of(servers)
     addresses = [str(leader.settings.client_address)]
-    gc.collect()
-    gc.disable()
-    gc.set_debug(gc.DEBUG_SAVEALL)
-    try:
+    with left_in_cycles() as left:
         gone = await connect_bare(addresses, CONNECTIONS, session_ms=10_000)
         assert len(leader.clients.connections) == CONNECTIONS
         while gone:
@@ -308,10 +304,4 @@ async def test_connections_that_are_gone_leave_nothing_to_the_collector(
             while leader.clients.connections:
                 await asyncio.sleep(0.01)
         await asyncio.sleep(0.1)
-        gc.collect()
-        left = Counter(type(each).__name__ for each in gc.garbage)
-    finally:
-        gc.set_debug(0)
-        gc.garbage.clear()
-        gc.enable()
-    assert not {"NativeConversation", "ClientSocket", "FrameSplitter"} & left.keys(), left
+    assert not {"NativeConversation", "ClientSocket", "FrameSplitter"} & left, left

@@ -5,4 +5,5 @@ from coordsvc.state.machine import StateMachine
 
 
 def test_every_kind_of_command_has_somebody_who_carries_it_out():
-    assert set(StateMachine()._handlers) == set(get_args(commands.Command))
+    machine = StateMachine()
+    assert {*machine._handlers, *machine._writes.runners} == set(get_args(commands.Command))

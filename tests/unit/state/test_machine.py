@@ -12,6 +12,8 @@ from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.machine import StateMachine
+from tests.garbage import left_in_cycles
+from tests.unit.state.conftest import Cell
 
 
 def test_a_skipped_entry_moves_revision_time_and_digest_only(cell, canonical):
@@ -216,3 +218,14 @@ def test_a_busy_life_keeps_the_tables_in_step(seed):
         codes.LOCKED,
         codes.STALE_TOKEN,
     } < codes_seen
+
+
+def test_one_that_is_replaced_is_freed_without_the_collector():
+    with left_in_cycles() as left:
+        cell = Cell()
+        session = cell.open()
+        cell.put(session, "/a/b")
+        cell.acquire(session, "/a")
+        StateMachine.restore(iter(cell.machine.capture().next_chunk, None))
+        del cell
+    assert not left
