@@ -47,6 +47,10 @@ class Crowd:
         """Have `answer` called when there is room, behind what waits of the same connection."""
         self.waiting.setdefault(talk, deque()).append(answer)
 
+    def leave(self, talk: Asker) -> None:
+        """Forget what waits of a connection that is gone."""
+        self.waiting.pop(talk, None)
+
     def go_on(self) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""
         self.room, waiting = self._share, self.waiting

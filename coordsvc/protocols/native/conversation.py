@@ -132,6 +132,7 @@ class NativeConversation(Client, Talk):
     def lost(self) -> None:
         """The connection is gone."""
         self._stage, self.closed = _CLOSED, True
+        self._hall.crowd.leave(self)
         self._replica.disconnect(self)
 
     def _before_open(self, bodies: list[bytes], now: Millis) -> None:

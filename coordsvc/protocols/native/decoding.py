@@ -75,7 +75,8 @@ def refusal_of(body: bytes, error: FrameError) -> tuple[Serial, int, str]:
     To end the connection instead would have its client send the same again, for ever.
 
     Raises:
-        FrameError: `error`, if it is not even one MessagePack array that begins as a request.
+        FrameError: it is not even one MessagePack array that begins as a request. A new one:
+            `error` and this call would keep each other in memory, and `body` with them.
 
     """
     head = _reader_of(body)
@@ -83,10 +84,10 @@ def refusal_of(body: bytes, error: FrameError) -> tuple[Serial, int, str]:
         is_whole = _is_one_value(body)
         length, op, serial = head.read_array_header(), head.unpack(), head.unpack()
     except (ValueError, msgpack.UnpackException, RecursionError):
-        raise error from None
+        raise FrameError(str(error)) from None
     is_request = length >= 3 and type(op) is int and type(serial) is int and serial >= 1
     if not is_request or not is_whole:
-        raise error
+        raise FrameError(str(error))
     return (
         serial,
         codes.TOO_MANY if isinstance(error, TooManyValues) else codes.MALFORMED,

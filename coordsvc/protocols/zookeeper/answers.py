@@ -62,17 +62,16 @@ def event_frame(kind: int, path: str) -> bytes:
 
 
 class Answers:
-    """Answers one client."""
+    """Answers a client. It does not keep it: the two would keep each other in memory."""
 
-    __slots__ = ("_hall", "_reads", "_replica", "_watches")
+    __slots__ = ("_hall", "_reads", "_replica")
 
-    def __init__(self, hall: ZooKeeperHall, owner: Client) -> None:
+    def __init__(self, hall: ZooKeeperHall) -> None:
         self._hall = hall
         self._replica = hall.replica
         self._reads = Reads(hall)
-        self._watches = OwnWatches(owner, hall.replica.watches.paths)
 
-    def answer(self, xid: int, op: int, frame: bytes, who: Who) -> bytes:
+    def answer(self, xid: int, op: int, frame: bytes, who: Who, client: Client) -> bytes:
         """Return what is to be sent for a request: the reply, behind events if it causes any."""
         machine = self._replica.machine
         try:
@@ -83,26 +82,26 @@ class Answers:
                 path, watch = path_and_watch(frame)
                 node = node_at(machine, path, who)
                 if watch:
-                    self._watches.set(path, DATA)
+                    self._watches_of(client).set(path, DATA)
                 return reply(xid, machine.revision, data_of(self._hall, path, node))
             if op == numbers.EXISTS:
                 path, watch = path_and_watch(frame)
-                return reply(xid, machine.revision, self._exists(path, who, watch=watch))
+                return reply(xid, machine.revision, self._exists(path, who, client, watch=watch))
             if op == numbers.PING:
                 return reply(numbers.XID_PING, machine.revision, b"")
-            return self._answer_rarer(xid, op, frame, who)
+            return self._answer_rarer(xid, op, frame, who, client)
         except JuteError:
             return failure(xid, machine.revision, self._hall.counted(numbers.MARSHALLING_ERROR))
         except ReadError as failed:
             return failure(xid, machine.revision, self._hall.counted(failed.error))
 
-    def _answer_rarer(self, xid: int, op: int, frame: bytes, who: Who) -> bytes:
+    def _answer_rarer(self, xid: int, op: int, frame: bytes, who: Who, client: Client) -> bytes:
         machine = self._replica.machine
         if op in _CHILDREN:
             path, watch = path_and_watch(frame)
             node = node_at(machine, path, who)
             if watch:
-                self._watches.set(path, CHILD)
+                self._watches_of(client).set(path, CHILD)
             stat = stat_at(self._hall, path, node) if op == numbers.GET_CHILDREN2 else b""
             names = self._hall.listings.of(machine, path, node)
             return reply(xid, machine.revision, names + stat)
@@ -110,26 +109,31 @@ class Answers:
             watches = read_set_watches(Reader(frame, 8), op)
             missed = b"".join(
                 event_frame(kind, path)
-                for kind, path in self._watches.restore(
+                for kind, path in self._watches_of(client).restore(
                     watches, machine, self._replica.raft.membership_index
                 )
             )
             return missed + reply(xid, machine.revision, b"")  # not always -8: Java counts on
         if op in _WATCH_OPS:
-            return reply(xid, machine.revision, self._watches.answer(op, Reader(frame, 8)))
+            return reply(
+                xid, machine.revision, self._watches_of(client).answer(op, Reader(frame, 8))
+            )
         return reply(xid, machine.revision, self._reads.answer(op, frame, who))
 
-    def last_events(self) -> bytes:
+    def last_events(self, client: Client) -> bytes:
         """Return what has the client look again at all it watches once."""
-        return b"".join(event_frame(kind, path) for kind, path in self._watches.fire())
+        return b"".join(event_frame(kind, path) for kind, path in self._watches_of(client).fire())
 
-    def _exists(self, path: str, who: Who, *, watch: bool) -> bytes:
+    def _exists(self, path: str, who: Who, client: Client, *, watch: bool) -> bytes:
         try:
             node = node_at(self._replica.machine, path, who)
         except ReadError as failed:
             if watch and failed.error == numbers.NO_NODE:
-                self._watches.set(path, DATA)  # it fires when the node is created
+                self._watches_of(client).set(path, DATA)  # it fires when the node is created
             raise
         if watch:
-            self._watches.set(path, DATA)
+            self._watches_of(client).set(path, DATA)
         return stat_at(self._hall, path, node)
+
+    def _watches_of(self, client: Client) -> OwnWatches[Client]:
+        return OwnWatches(client, self._replica.watches.paths)

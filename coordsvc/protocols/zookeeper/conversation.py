@@ -70,7 +70,7 @@ class ZooKeeperConversation(Client, Answering):
         self._splitter = FrameSplitter(hall.frame_bytes_max)
         self._connecting = Connecting(hall, address)
         self._read_only = False
-        self._answers = Answers(hall, self)
+        self._answers = Answers(hall)
         self._prefix = b""
         self._serial: Serial = 0
         self._heard_at: Millis = 0
@@ -133,6 +133,7 @@ class ZooKeeperConversation(Client, Answering):
     def lost(self) -> None:
         """The connection is gone."""
         self._stage = _CLOSED
+        self._hall.crowd.leave(self)
         self._replica.disconnect(self)
 
     def _send(self, data: bytes) -> None:
@@ -272,7 +273,7 @@ class ZooKeeperConversation(Client, Answering):
             if line.waiting:
                 line.add_read(op, frame, self._replica.machine.tree.nodes)
             else:
-                self._send(self._answers.answer(xid, op, frame, self.who))
+                self._send(self._answers.answer(xid, op, frame, self.who, self))
         elif op == numbers.SYNC:
             self._begin_sync(xid, frame)
         elif op == numbers.RECONFIG and not line.laters:
@@ -292,7 +293,7 @@ class ZooKeeperConversation(Client, Answering):
         if op in surveys.SURVEYS:
             self._wait_for(surveys.begin(self._hall, self, frame, self.who, self.session))
         elif op in ANSWERED:
-            answer = self._answers.answer(xid, op, frame, self.who)
+            answer = self._answers.answer(xid, op, frame, self.who, self)
             self._send(answer)
             self.unsent_bytes += len(frame)  # a long question is work, however short the answer
             if answer == failure(xid, self._replica.applied, numbers.SYSTEM_ERROR):
@@ -378,7 +379,7 @@ class ZooKeeperConversation(Client, Answering):
             if type(head) is bytes:
                 line.ahead_bytes -= len(head)
                 xid, op = HEADER.unpack_from(head)
-                answer = self._answers.answer(xid, op, head, self.who)
+                answer = self._answers.answer(xid, op, head, self.who, self)
                 line.forced_bytes += len(answer) if line.writes else 0
                 self._send(answer)
             elif type(head) is tuple:
@@ -446,7 +447,7 @@ class ZooKeeperConversation(Client, Answering):
         if self._stage == _ATTACHING and code in {codes.SESSION_EXPIRED, codes.BAD_PASSWORD}:
             self._send(self._connecting.refusal())
         if self._stage == _OPEN and self._replica.health.differs:
-            self._send(self._answers.last_events())  # a wrong state has told nothing, or untruths
+            self._send(self._answers.last_events(self))  # a wrong state told nothing, or untruths
         self._close()
 
     def refused(self, serial: Serial, code: int, text: str) -> None:

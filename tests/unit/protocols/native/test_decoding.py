@@ -12,6 +12,7 @@ from coordsvc.protocols.native import decoding
 from coordsvc.protocols.native.decoding import TooManyValues, decode_counted
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameError, frame_of, pack
+from tests.garbage import left_in_cycles
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers(-(2**63), 2**64 - 1) | st.text() | st.binary(),
@@ -136,3 +137,13 @@ def test_an_argument_that_cannot_be_decoded_costs_only_its_request(house, guest,
 def test_without_a_whole_request_around_it_there_is_nobody_to_answer(house, guest, body):
     guest.talk.receive_data(frame_of(body), house.now)
     assert [each[:2] for each in guest.hear()] == [[ops.GOODBYE, codes.BAD_FRAME]]
+
+
+@pytest.mark.parametrize("body", [b"\xc1", pack([1, "no serial", {}])])
+def test_a_broken_frame_is_freed_without_the_collector(house, body):
+    guest = house.guest()
+    guest.hello()
+    with left_in_cycles() as left:
+        guest.talk.receive_data(frame_of(body), house.now)
+    assert guest.talk.closed
+    assert "FrameError" not in left

@@ -80,3 +80,11 @@ def test_who_was_sent_away_meanwhile_is_shown_nothing(house, guests):
     guest.read(*NAMES, consistency=ops.STALE)
     guest.talk.rejected(codes.BEHIND, "")
     assert [answer[0] for answer in guest.hear()] == [ops.GOODBYE]
+
+
+def test_who_has_gone_waits_no_more(house, guests):
+    house.hall.crowd.room = 0
+    for guest in guests[:2]:
+        guest.read(*NAMES, consistency=ops.STALE)
+    guests[0].talk.lost()
+    assert list(house.hall.crowd.waiting) == [guests[1].talk]

@@ -11,6 +11,7 @@ from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX, Reader, pack_buff
 from coordsvc.state import foreign
 from coordsvc.state.events import Event
 from coordsvc.state.parsing import parse, read_entry
+from tests.garbage import left_in_cycles
 
 ANY_OP = [*numbers.OP_NAMES, -10, 20, 0, 99]
 
@@ -405,3 +406,14 @@ def test_a_client_that_does_not_read_gets_nothing_more_until_it_does(guest):
     assert guest.hear() == []
     guest.talk.congested(False)
     assert [each.xid for each in guest.hear()] == [xid]
+
+
+def test_one_that_is_over_is_freed_without_the_collector(house):
+    with left_in_cycles() as left:
+        guest = house.guest()
+        guest.create("/watched")
+        guest.ask(numbers.GET_DATA, records.pack_path_watch("/watched", True))
+        guest.talk.lost()
+        del guest
+        house.pass_time(2_000)  # until the replica has forgotten it
+    assert "ZooKeeperConversation" not in left

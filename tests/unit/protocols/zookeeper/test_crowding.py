@@ -104,3 +104,10 @@ def test_one_before_a_write_that_is_under_way_cannot_wait(house, guests):
     house.turn()
     answers = [(each.xid, each.stat.version) for each in map(Answer, guest.sent())]
     assert answers == [(first, 1), (read, 0), (second, 1)]
+
+
+def test_who_has_gone_waits_no_more(house, guests):
+    for guest in guests:
+        guest.send(numbers.GET_DATA, LONG)
+    guests[1].talk.lost()
+    assert list(house.hall.crowd.waiting) == [guests[2].talk]
