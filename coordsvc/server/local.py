@@ -55,11 +55,13 @@ class Local:
                     now=monotonic_ms(),
                 )
                 self._driver.schedule()
-                await asker.answer
+                refusal = await asker.answer
         except TimeoutError:
             raise _late(replica, codes.TIMED_OUT, "nothing was read") from None
         finally:
             replica.disconnect(asker)
+        if refusal is not None:
+            raise Refused(*refusal)
         return self.replica
 
     async def order(self, op: int, *arguments: Value) -> Applied:
@@ -103,8 +105,9 @@ class Asker:
 
     __slots__ = ("answer", "pending", "session")
 
-    def __init__(self, answer: asyncio.Future[None]) -> None:
+    def __init__(self, answer: asyncio.Future[tuple[int, str] | None]) -> None:
         self.answer = answer
+        """Code and text of a refusal. An exception and its future would keep each other."""
         self.session: SessionId = 0
         self.pending: dict[Serial, bytes] = {}
 
@@ -116,7 +119,7 @@ class Asker:
     def read_refused(self, serial: Serial, code: int, text: str) -> None:
         """Take note that it may not."""
         if not self.answer.done():
-            self.answer.set_exception(Refused(code, text))
+            self.answer.set_result((code, text))
 
     # It never connects, mutates, watches or locks: the rest is never called.
 

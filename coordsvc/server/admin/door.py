@@ -158,7 +158,8 @@ async def _hear_out(request: web.Request) -> None:
             await request.read()
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
-    except (web.RequestPayloadError, OSError):
+    except (web.RequestPayloadError, OSError) as error:
+        error.__traceback__ = None  # the request keeps the error: it would never be freed
         raise web.HTTPBadRequest from None
 
 
@@ -176,9 +177,24 @@ async def _agree(own: socket.socket, server: web.Server, tls: Tls) -> None:
         if first != HANDSHAKE:
             await loop.connect_accepted_socket(server, own)
             return
-        await loop.connect_accepted_socket(
-            server, own, ssl=tls(), ssl_handshake_timeout=AGREE_S, ssl_shutdown_timeout=SHUTDOWN_S
+        await _shake_hands(own, server(), tls())
+
+
+async def _shake_hands(
+    own: socket.socket, handler: web.RequestHandler, tls: ssl.SSLContext
+) -> None:
+    try:
+        await asyncio.get_running_loop().connect_accepted_socket(
+            lambda: handler,
+            own,
+            ssl=tls,
+            ssl_handshake_timeout=AGREE_S,
+            ssl_shutdown_timeout=SHUTDOWN_S,
         )
+    except BaseException:
+        if handler.transport is None:  # nobody else tells it, and it and its parser keep each other
+            handler.connection_lost(None)
+        raise
 
 
 class _Stranger(asyncio.Protocol):

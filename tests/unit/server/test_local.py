@@ -8,6 +8,7 @@ from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.server.local import Asker, Local
 from coordsvc.state.results import Applied
+from tests.garbage import left_in_cycles
 
 
 class Raft:
@@ -119,3 +120,12 @@ async def test_an_order_whose_outcome_is_not_known_is_told_so(driver):
     with pytest.raises(Refused) as refused:
         await Local(driver).order(ops.BREAK, "/l", "")
     assert refused.value.code == codes.OUTCOME_UNKNOWN
+
+
+async def test_a_refusal_is_freed_without_the_collector(driver):
+    driver.turn = lambda: driver.replica.reads.pop()[0].read_refused(1, codes.NO_QUORUM, "")
+    with left_in_cycles() as left:
+        with pytest.raises(Refused):
+            await Local(driver).caught_up()
+        driver.replica.gone.clear()
+    assert "Refused" not in left

@@ -10,12 +10,15 @@ from pathlib import Path
 
 import aiohttp
 import pytest
+import uvloop
 from aiohttp import web
 
 from coordsvc.server.admin import door as doors
 from coordsvc.server.admin.door import CONNECTIONS_MAX, Door
+from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.tls import http_contexts
 from tests.certificates import authority, signed
+from tests.garbage import left_in_cycles
 
 
 @pytest.fixture
@@ -233,3 +236,22 @@ async def test_who_takes_too_long_to_begin_is_let_go(secure, connect, monkeypatc
     ((reader, _),) = await connect(secure[0], 1)
     async with asyncio.timeout(5):
         assert await reader.read() == b""
+
+
+@pytest.mark.parametrize("said", [HALF_A_BODY, b"\x16"], ids=["half a body", "half a handshake"])
+def test_who_breaks_off_is_freed_without_the_collector(said):
+    async def break_off():
+        door = Door()
+        app = web.Application(middlewares=[answer_problems, door.attend])
+        await door.open(app, "127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+        with left_in_cycles() as left:
+            reader, writer = await asyncio.open_connection(*door.addresses[0])
+            writer.write(said)
+            await asyncio.sleep(0.05)
+            writer.write_eof()
+            await reader.read()
+            writer.close()
+            await door.close()
+        return left
+
+    assert "RequestHandler" not in uvloop.run(break_off())  # asyncio's loop has cycles of its own
