@@ -113,10 +113,7 @@ class Server:
         self.room = RoomWatch(self.driver, self.folder.log.free_bytes, log)
         self.quotas = QuotaWatch(self.replica, log)
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())
-        self.collector = Collector(lambda: self.replica.machine, self._entries_in_memory)
-
-    def _entries_in_memory(self) -> int:
-        return self.replica.raft.last_index - self.replica.raft.first_index + 1
+        self.collector = Collector()
 
     def _recover(self, bootstrap: Membership) -> Recovered:
         if self.folder.identity.joined and bootstrap.voters and not self.wal.recovered.last_index:

@@ -44,7 +44,7 @@ class Filled:
         opened = self.machine.apply(1, 1_000, opening).opened
         assert opened is not None
         self._prefix = command_prefix(opened[0])
-        self._collector = collector.Collector(lambda: self.machine, entries=lambda: 0)
+        self._collector = collector.Collector()
         self._look_at = 0.0
 
     def put(self, number: int) -> None:
@@ -64,8 +64,7 @@ class Filled:
         assert applied.code == 0, applied
         self.log_bytes += len(self._prefix) + len(body)
         if time.monotonic() >= self._look_at:  # as a node's timer does
-            self._look_at = time.monotonic() + collector.LOOK_S
-            self._collector.look()
+            self._look_at = self._collector.look() + time.monotonic()
 
 
 def apply_ratio(large: Filled, count: int) -> float:
