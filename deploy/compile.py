@@ -75,7 +75,7 @@ services that ours is compared with are compiled too."""
 CLIENT: Final = "client/"
 """The folder that coordsvc_client lies in, and is not a package itself."""
 
-COMPILER: Final = ("mypy[mypyc]>=1.18", "msgpack-types>=0.3")
+COMPILER: Final = ("mypy[mypyc]>=1.20", "msgpack-types>=0.3")
 SUFFIX: Final = sysconfig.get_config_var("EXT_SUFFIX")
 
 MADE_WRONG: Final = ("-Werror=int-conversion", "-Werror=incompatible-pointer-types")

@@ -42,7 +42,7 @@ def decorated_classes(tree: ast.AST) -> Iterator[Fault]:
         if isinstance(each, ast.ClassDef):
             for decorator in each.decorator_list:
                 name = decorator.func if isinstance(decorator, ast.Call) else decorator
-                if ast.unparse(name) not in ("dataclass", "unique", "final"):
+                if ast.unparse(name) not in ("dataclass", "unique", "final", "mypyc_attr"):
                     yield each.lineno, f"{each.name} has the decorator {ast.unparse(name)}"
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from mypy_extensions import mypyc_attr
+
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.state.acl import Acl
 
@@ -20,6 +22,7 @@ an object for each number: a third fewer bytes, of which the processor's cache h
 NO_STAT: Final[Stat] = (0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 
 
+@mypyc_attr(acyclic=True)
 @dataclass(slots=True, init=False)
 class Event:
     """A node was created, changed or deleted at `revision`.

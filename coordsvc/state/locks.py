@@ -11,6 +11,8 @@ from bisect import bisect_left
 from collections import OrderedDict
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.vocabulary import codes, ops
@@ -22,6 +24,7 @@ from coordsvc.state.sweep import Sweep
 from coordsvc.state.turn import Outcome, Turn
 
 
+@mypyc_attr(acyclic=True)
 class Claim:
     """One request for a lock; its name is the index of the acquire."""
 
@@ -50,6 +53,7 @@ NOBODY: Final[OrderedDict[Index, Claim]] = OrderedDict()
 """The queue of every lock for which nobody ever waited: most, and an empty one is not free."""
 
 
+@mypyc_attr(acyclic=True)
 class Lock:
     """Who holds one lock, and who waits for it.
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from mypy_extensions import mypyc_attr
+
 from coordsvc.base.ids import Index, Serial, SessionId
 from coordsvc.base.values import Value
 from coordsvc.state.events import Event, LockChange
 
 
+@mypyc_attr(acyclic=True)
 @dataclass(slots=True, init=False)
 class Applied:
     """The outcome of one entry.

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final, TypeAlias
 
+from mypy_extensions import mypyc_attr
+
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.acl import Acl
@@ -20,6 +22,7 @@ Numbers: TypeAlias = tuple[bytes | None, int, int, int, int, int, int, Acl | Non
 """What of a node can change, except its children."""
 
 
+@mypyc_attr(acyclic=True)
 class Znode:
     """A node of the tree. It does not know its own path: the tree does.
 
