@@ -87,6 +87,7 @@ async def answer_problems(request: web.Request, handler: Handler) -> web.StreamR
     except web.HTTPException as error:
         if error.status < HTTPStatus.BAD_REQUEST:
             raise
+        error.__traceback__ = None  # the request may keep the error: it would never be freed
         status = HTTPStatus(error.status)
         code = _STATUS_WORD.get(status, status.phrase.lower().replace(" ", "_"))
         response = response_of(Problem(status, code, f"{request.method} {request.path}"))

@@ -238,8 +238,12 @@ async def test_who_takes_too_long_to_begin_is_let_go(secure, connect, monkeypatc
         assert await reader.read() == b""
 
 
-@pytest.mark.parametrize("said", [HALF_A_BODY, b"\x16"], ids=["half a body", "half a handshake"])
-def test_who_breaks_off_is_freed_without_the_collector(said):
+@pytest.mark.parametrize(
+    "said",
+    [HALF_A_BODY, b"\x16", b"GET /none HTTP/1.1\r\nHost: here\r\n\r\n"],
+    ids=["half a body", "half a handshake", "no such page"],
+)
+def test_who_is_not_served_is_freed_without_the_collector(said):
     async def break_off():
         door = Door()
         app = web.Application(middlewares=[answer_problems, door.attend])
