@@ -89,7 +89,8 @@ class Wire(asyncio.Protocol):
         """Send the first words, ahead of being taken into use."""
         assert self.transport is not None
         self.greeting = greeting
-        self.transport.write(greeting.hello)
+        if not self.gone:  # uvloop raises then
+            self.transport.write(greeting.hello)
 
     def pause_writing(self) -> None:
         """Hold back: the socket's buffer is full."""
@@ -282,7 +283,7 @@ class Link:
         conversation = self.conversation
         if conversation.farewell is not None:
             self._down.set()
-        elif not wire.paused and wire.transport is not None:
+        elif not (wire.paused or wire.gone) and wire.transport is not None:
             data = conversation.data_to_send(now)
             if data:
                 wire.written += len(data)

@@ -1,6 +1,6 @@
 import asyncio
 import contextlib
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -10,6 +10,8 @@ from coordsvc_client import (
     Timeout,
 )
 from coordsvc_client.conversation import Conversation
+from coordsvc_client.greeting import Greeting
+from coordsvc_client.link import Wire
 from coordsvc_client.requests import WINDOW, ignore
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
@@ -461,3 +463,25 @@ async def test_more_than_a_window_is_not_looked_through_to_send_reads_early(back
             c.submit(ops.GET, ("/",), ignore)
         c.link._send_reads()
         assert c.link.conversation.requests.in_flight == sent_early
+
+
+@virtual
+async def test_what_is_asked_as_the_connection_ends_waits_for_the_next_one():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        await asyncio.sleep(0.1)
+        pipe = cluster.pipes[0]
+        with patch.object(pipe, "write") as write:  # uvloop's would raise
+            pipe.close()
+            await c.put("/a", b"")
+        write.assert_not_called()
+
+
+@virtual
+async def test_a_connection_that_has_ended_is_not_greeted():
+    async with await FakeCluster().connect() as c:
+        wire, transport = Wire(c.link), Mock()
+    wire.connection_made(transport)
+    wire.connection_lost(None)
+    wire.greet(Greeting(b"hello", session=0, at=0))
+    transport.write.assert_not_called()
