@@ -1,7 +1,7 @@
 """What holds up a running cluster with a large tree: the garbage collector, and a snapshot.
 
-One thing after the other is done to it, while a client of this process reads from the leader. The
-time of a read includes waiting for a core and behind the load; that of the collector is its CPU.
+One thing after the other is done to it, while two clients of this process read and write at the
+leader. Their times include waiting for a core and behind the load; the collector's is its CPU.
 """
 
 from __future__ import annotations
@@ -9,11 +9,13 @@ from __future__ import annotations
 import argparse
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import NamedTuple
 from urllib.request import ProxyHandler, build_opener
 
+from coordsvc.cli.localcluster import RUNNING
 from coordsvc_client import connect
 from tests.bench import proc, workloads
 from tests.bench.figures import print_table
@@ -25,67 +27,139 @@ from tests.bench.nodes import Nodes
 
 LONGEST_GC = "coordsvc_gc_pause_max_seconds"
 SNAPSHOTS = "coordsvc_snapshot_duration_seconds_count"
+SNAPSHOT_INDEX = "coordsvc_snapshot_index"
 WATCHES = 100_000
 CONNECTIONS = 10_000
 BURST = 10_000
 """New nodes behind each step: what has piled up for the collector shows when objects get more."""
 WRITING_S = 5.0
+IDLE_S = 15.0
+"""About as long as a snapshot of a million nodes: it shows what the machine does by itself."""
+AFTERMATH_S = 4.0
+LOOK_S = 0.01
 PROBE_PAUSE_S = 0.002
 SNAPSHOT_S_MAX = 300.0
-SNAPSHOT = "the leader takes a snapshot"
+SNAPSHOT = "all take a snapshot"
+SENDING = "it is sent a snapshot"
 
 
 class Seen(NamedTuple):
     """Of the leader, during one step."""
 
     slowest_read_ms: float
+    slowest_write_ms: float
     before_bytes: int
     most_bytes: int
 
 
-async def _probe(nodes: Nodes, step: Callable[[], object]) -> Seen:
-    pid = nodes.roles()["leader"]
-    before = most = proc.rss_bytes(pid)
+async def _slowest_ms(ask: Callable[[], Awaitable[object]], doing: asyncio.Task[object]) -> float:
     slowest_s = 0.0
-    async with connect(nodes.door("leader")) as client:
+    while not doing.done():
+        began = time.perf_counter()
+        await ask()
+        slowest_s = max(slowest_s, time.perf_counter() - began)
+        await asyncio.sleep(PROBE_PAUSE_S)
+    return slowest_s * 1000
+
+
+async def _most_bytes(pid: int, doing: asyncio.Task[object]) -> int:
+    most = 0
+    while not doing.done():
+        most = max(most, proc.rss_bytes(pid))
+        await asyncio.sleep(LOOK_S)
+    return most
+
+
+async def _probe(pid: int, door: str, step: Callable[[], object]) -> Seen:
+    before = proc.rss_bytes(pid)
+    async with connect(door) as reader, connect(door) as writer:
         doing = asyncio.create_task(asyncio.to_thread(step))
-        while not doing.done():
-            began = time.perf_counter()
-            await client.get(key(0), consistency="stale")
-            slowest_s = max(slowest_s, time.perf_counter() - began)
-            most = max(most, proc.rss_bytes(pid))
-            await asyncio.sleep(PROBE_PAUSE_S)
+        read_ms, write_ms, most = await asyncio.gather(
+            _slowest_ms(partial(reader.get, key(0), consistency="stale"), doing),
+            _slowest_ms(partial(writer.put, key(0), bytes(workloads.VALUE_BYTES)), doing),
+            _most_bytes(pid, doing),
+        )
         await doing
-    return Seen(slowest_s * 1000, before, most)
+    return Seen(read_ms, write_ms, before, most)
 
 
-def _take_snapshot(nodes: Nodes) -> None:
+def _take_snapshot(nodes: Nodes, name: str) -> None:
     """Ask for a backup: its answer begins when a snapshot of the present state is written."""
-    leader = nodes.leader()
-    before = nodes.metric(leader, SNAPSHOTS)
-    url = f"http://{nodes.nodes[leader].plan.http_address}/v1/snapshot"
+    before = nodes.metric(name, SNAPSHOTS)
+    url = f"http://{nodes.nodes[name].plan.http_address}/v1/snapshot"
     build_opener(ProxyHandler({})).open(url, timeout=SNAPSHOT_S_MAX).close()
-    assert nodes.metric(leader, SNAPSHOTS) > before, "no snapshot was taken"
+    assert nodes.metric(name, SNAPSHOTS) > before, "no snapshot was taken"
+
+
+def _take_snapshots(nodes: Nodes) -> None:
+    """All at once, as they do by themselves; it is over when the log behind them has gone."""
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(partial(_take_snapshot, nodes), nodes.nodes))
+    time.sleep(AFTERMATH_S)
+
+
+def _leave_behind(nodes: Nodes, generator: LoadGenerator, leader: str, follower: str) -> None:
+    nodes.pause(follower)
+    generator.run("replace_nodes", addresses=[nodes.address_of(leader)], **_tree(SMALL))
+    _take_snapshot(nodes, leader)
+    time.sleep(AFTERMATH_S)
+
+
+def _send_snapshot(nodes: Nodes, leader: str, follower: str) -> None:
+    index, until = nodes.metric(leader, SNAPSHOT_INDEX), time.monotonic() + SNAPSHOT_S_MAX
+    nodes.resume(follower)
+    while nodes.metric(follower, SNAPSHOT_INDEX) < index:
+        assert time.monotonic() < until, "no snapshot was installed"
+        time.sleep(1)
+    time.sleep(AFTERMATH_S)
+
+
+def _tree(count: int) -> dict[str, object]:
+    shape = {"template": TREE, "fan": workloads.KEYS, "value_bytes": workloads.VALUE_BYTES}
+    return {"first": 0, "last": count, **shape}
 
 
 def _steps(nodes: Nodes, generator: LoadGenerator, count: int) -> dict[str, Callable[[], object]]:
-    run = partial(generator.run, addresses=[nodes.door("leader")])
+    leader = nodes.leader()
+    follower = next(name for name in nodes.nodes if name != leader)
+    run = partial(generator.run, addresses=[nodes.address_of(leader)])
     writes = workloads.Loop("write", 64, 1)
-    tree = {"template": TREE, "first": 0, "last": count, "fan": workloads.KEYS}
     return {
         f"{count:,} nodes are made": lambda: workloads.fill(generator, nodes, TREE, count=count),
         "writes": lambda: workloads.run_loop(generator, nodes, writes, seconds=WRITING_S),
-        SNAPSHOT: lambda: _take_snapshot(nodes),
-        "all nodes are replaced": lambda: run(
-            "replace_nodes", value_bytes=workloads.VALUE_BYTES, **tree
-        ),
+        "nothing": lambda: time.sleep(IDLE_S),
+        SNAPSHOT: lambda: _take_snapshots(nodes),
+        "all nodes are replaced": lambda: run("replace_nodes", **_tree(count)),
         f"{CONNECTIONS:,} connections are": lambda: run("replace_connections", count=CONNECTIONS),
         f"{WATCHES:,} watches are": lambda: run("replace_watches", watches=WATCHES),
+        "a follower is left behind": lambda: _leave_behind(nodes, generator, leader, follower),
+        SENDING: lambda: _send_snapshot(nodes, leader, follower),
     }
 
 
 def _verdict(what: str, figure: float, aim: float) -> str:
     return f"{what}: {figure:.1f} (aim: at most {aim:.0f}) {'ok' if figure <= aim else 'MISSED'}"
+
+
+def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
+    print_table(
+        ("step", "longest GC so far, ms", "slowest read, ms", "write, ms", "leader, MiB"),
+        (
+            [
+                name,
+                *(f"{ms:.1f}" for ms in (gc_ms[name], it.slowest_read_ms, it.slowest_write_ms)),
+                str(it.most_bytes // MIB),
+            ]
+            for name, it in seen.items()
+        ),
+    )
+    print(_verdict("longest pause of any node's collector, ms", max(gc_ms.values()), PAUSE_MS_MAX))
+    for name in (SNAPSHOT, SENDING):
+        it = seen[name]
+        added = it.most_bytes / it.before_bytes - 1
+        print(_verdict(f"{name}: slowest read, ms", it.slowest_read_ms, PAUSE_MS_MAX))
+        print(_verdict(f"{name}: slowest write, ms", it.slowest_write_ms, PAUSE_MS_MAX))
+        print(_verdict(f"{name}: the leader grows by, %", added * 100, SNAPSHOT_SHARE_MAX * 100))
 
 
 def main(options: argparse.Namespace) -> None:
@@ -94,19 +168,10 @@ def main(options: argparse.Namespace) -> None:
     gc_ms: dict[str, float] = {}
     with Nodes(options.folder) as nodes, LoadGenerator() as generator:
         workloads.fill_keys(generator, nodes)
+        pid, door = nodes.roles()["leader"], nodes.door("leader")
         for name, step in _steps(nodes, generator, LARGE if options.large else SMALL).items():
-            seen[name] = asyncio.run(_probe(nodes, step))
+            seen[name] = asyncio.run(_probe(pid, door, step))
             workloads.fill(generator, nodes, f"/burst{len(seen)}/{{number}}", count=BURST)
-            gc_ms[name] = max(nodes.metric(each, LONGEST_GC) for each in nodes.nodes) * 1000
-    print_table(
-        ("step", "longest GC so far, ms", "slowest read, ms", "leader, MiB"),
-        (
-            [name, f"{gc_ms[name]:.1f}", f"{it.slowest_read_ms:.1f}", str(it.most_bytes // MIB)]
-            for name, it in seen.items()
-        ),
-    )
-    snapshot = seen[SNAPSHOT]
-    added = snapshot.most_bytes / snapshot.before_bytes - 1
-    print(_verdict("longest pause of any node's collector, ms", max(gc_ms.values()), PAUSE_MS_MAX))
-    print(_verdict("slowest read during the snapshot, ms", snapshot.slowest_read_ms, PAUSE_MS_MAX))
-    print(_verdict("memory that the snapshot adds, %", added * 100, SNAPSHOT_SHARE_MAX * 100))
+            running = (each for each, node in nodes.nodes.items() if node.state == RUNNING)
+            gc_ms[name] = max(nodes.metric(each, LONGEST_GC) for each in running) * 1000
+    _tell(seen, gc_ms)
