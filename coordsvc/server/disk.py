@@ -2,8 +2,9 @@
 
 One batch is under way at a time; what arrives meanwhile waits and shares the next sync (group
 commit). A batch of plain appends is written here and synced by the kernel (kernel_sync.py);
-anything that may take longer (a new segment, dropping old ones, or all of it where the kernel
-offers no such sync) is done by a thread, which has the log to itself meanwhile. A failure of the
+anything that may take longer (a new segment, or all of it where the kernel offers no such sync)
+is done by a thread, which has the log to itself meanwhile. In between that thread does chores,
+piece by piece: it removes the segments that were dropped, and prepares the next. A failure of the
 disk is final: nothing after it is acknowledged, and the process ends.
 """
 
@@ -14,7 +15,6 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
@@ -27,7 +27,7 @@ Job: TypeAlias = Write | LogReset | int
 """An int: drop the log before this index."""
 
 FULL_PAUSE_S: Final = 0.5  # between two attempts to write to a full disk
-PREPARE_PAUSE_S: Final = 0.01  # between pieces of the next segment: the disk has other work
+CHORE_PAUSE_S: Final = 0.01  # between pieces of the chores: the disk has other work
 _now: Final = time.monotonic
 RECORD_ROOM_BYTES: Final = 256
 """What a write may take beside its payload: two headers, their padding, the hard state."""
@@ -62,9 +62,9 @@ class LogWriter:
         self._jobs: list[Job] = []
         self._syncing = 0
         self._started = 0.0
-        self._preparing = False
-        self._prepared = False  # the next segment is, and the thread has not had the log since
-        self._prepare_from = 0.0  # time.monotonic
+        self._at_chore = False
+        self._is_tidy = False  # no chore is left, and the thread has not had the log since
+        self._chores_from = 0.0  # time.monotonic
         self._broken = False
         self._stop = threading.Event()
         self._ended: asyncio.Future[None] | None = None
@@ -163,15 +163,15 @@ class LogWriter:
             elif isinstance(job, LogReset):
                 self._until_there_is_room(partial(self._wal.reset, job.index))
             else:
-                with suppress(DiskFull):  # where files are copied on write; the next drop does it
-                    self._wal.drop_before(job)
+                self._wal.drop_before(job)
+                self._chores_from = 0.0  # they make room now
         started = _now()
         self._until_there_is_room(self._wal.sync)
         return writes, _now() - started
 
     def _on_carried_out(self, work: asyncio.Future[tuple[int, float]]) -> None:
         error = work.exception()
-        self._prepared = False
+        self._is_tidy = False
         if error is None:
             self._done(*work.result())
         elif isinstance(error, Exception):
@@ -189,7 +189,9 @@ class LogWriter:
             try:
                 do()
             except DiskFull:
-                if self._stop.wait(FULL_PAUSE_S):
+                segments = self._wal.segments
+                self._wal.remove_dropped()  # no chore is done while this waits
+                if self._wal.segments == segments and self._stop.wait(FULL_PAUSE_S):
                     raise Fatal("stopped while the disk was full") from None
             else:
                 return
@@ -204,42 +206,44 @@ class LogWriter:
             self._next()
         if self._ended is not None and self.busy_since is None:
             self._end()
-        if not self._prepared:
-            self._maybe_prepare()
+        if not self._is_tidy:
+            self._maybe_do_chore()
 
     def _end(self) -> None:
         if self._ended is not None and not self._ended.done():
             self._ended.set_result(None)
 
-    # The next segment is prepared beside the writes to the present one: they share no file.
+    # Chores are done beside the writes to the present segment: they share no file.
 
-    def _maybe_prepare(self) -> None:
-        if self._preparing or self._broken or self._stop.is_set():
+    def _maybe_do_chore(self) -> None:
+        if self._at_chore or self._broken or self._stop.is_set():
             return
-        self._prepared = self._wal.next_is_ready
-        if not self._prepared and _now() >= self._prepare_from:
-            self._preparing = True
-            preparing = self._loop.run_in_executor(self._pool, self._prepare)
-            preparing.add_done_callback(self._on_prepared)
+        self._is_tidy = self._wal.next_is_ready and not self._wal.has_dropped
+        if not self._is_tidy and _now() >= self._chores_from:
+            self._at_chore = True
+            chore = self._loop.run_in_executor(self._pool, self._do_chore)
+            chore.add_done_callback(self._on_chore_done)
 
-    def _prepare(self) -> None:
-        """Do a piece of it, so that it need not be waited for when the present one is full."""
+    def _do_chore(self) -> None:
         try:
-            self._wal.prepare_next()
+            if self._wal.has_dropped:
+                self._wal.remove_next()
+            else:
+                self._wal.prepare_next()
         except DiskFull:
             # The present segment may have room for much: its writes must not wait for more.
-            self._prepare_from = _now() + FULL_PAUSE_S
+            self._chores_from = _now() + FULL_PAUSE_S
 
-    def _on_prepared(self, work: asyncio.Future[None]) -> None:
-        self._preparing = False
+    def _on_chore_done(self, work: asyncio.Future[None]) -> None:
+        self._at_chore = False
         error = work.exception()
         if error is None:
-            self._loop.call_later(PREPARE_PAUSE_S, self._maybe_prepare)
+            self._loop.call_later(CHORE_PAUSE_S, self._maybe_do_chore)
         elif isinstance(error, Exception):
             self._fail(error)
 
     def _fail(self, error: Exception) -> None:
         if self._broken:
-            return  # a batch and the next segment's piece may fail both; the first says why
+            return  # a batch and a chore may fail both; the first says why
         self.abandon()
         self._failed(error if isinstance(error, CoordsvcError) else Fatal(repr(error)))

@@ -11,6 +11,7 @@ from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.errors import DiskFailed, DiskFull
+from coordsvc.storage import shrinking
 
 _NO_ROOM: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _ZEROS: Final = bytes(limits.MIB)
@@ -117,7 +118,7 @@ class OsFiles:
     def remove(self, name: str) -> None:
         """Remove a file."""
         with _translated("remove", self.place_of(name)):
-            (self._folder / name).unlink()
+            shrinking.remove(self._folder / name, self.sync_names)
 
     def sync_names(self) -> None:
         """Return when all names created, renamed and removed so far are durable."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from coordsvc.base import limits
-from coordsvc.base.errors import DiskFailed
+from coordsvc.base.errors import DiskFailed, DiskFull
 from coordsvc.storage import framing, segment
 from coordsvc.storage.files import Files
 from coordsvc.storage.recovery import RecoveredLog, recover
@@ -47,6 +47,8 @@ class WriteAheadLog:
         self._segment_bytes = segment_bytes
         self._spare = Spare(files)
         self._sealed = sealed
+        self._dropped_through = 0
+        """Segments up to this number are of no use any more."""
         self._state = recovered.state
         self._last_index = recovered.last_index
         self._failed = False
@@ -155,7 +157,7 @@ class WriteAheadLog:
     def write(self) -> int:
         """Write what was gathered; return the descriptor that somebody else is to sync.
 
-        Until that sync is reported by `synced` nothing else may be called.
+        Until that sync is reported by `synced` only `prepare_next` and `remove_next` may be called.
         """
         if self._failed:
             raise DiskFailed(_REFUSAL)
@@ -198,10 +200,38 @@ class WriteAheadLog:
     def drop_before(self, index: int) -> None:
         """Give up segments that hold only entries below `index`. They must be in a snapshot.
 
-        Oldest first, each durably before the next, so that a crash never leaves a gap.
+        Their files stay until `remove_next`: to remove them all would hold up the next sync. Only
+        those that an earlier call has given up go now, so that they do not pile up.
+        """
+        self.remove_dropped()
+        for each in self._sealed:
+            if each.last_index >= index:
+                break
+            self._dropped_through = each.number
+
+    @property
+    def has_dropped(self) -> bool:
+        """Whether there are files of segments that were given up."""
+        # A slice: another thread may be removing the last one.
+        return any(each.number <= self._dropped_through for each in self._sealed[:1])
+
+    def remove_next(self) -> None:
+        """Remove the oldest segment if it was given up; durably, so that a crash leaves no gap.
+
+        Like `prepare_next` it does not touch the segment that is being written.
+
+        Raises:
+            DiskFull: files are copied on write, and even this takes room.
+
         """
         with self._fatal_if_it_fails():
-            while self._sealed and self._sealed[0].last_index < index:
+            if self.has_dropped:
+                self._retire_oldest()
+
+    def remove_dropped(self) -> None:
+        """Remove all segments that were given up, or as many as a full disk lets go."""
+        with self._fatal_if_it_fails(), suppress(DiskFull):
+            while self.has_dropped:
                 self._retire_oldest()
 
     def reset(self, index: int) -> None:
@@ -227,6 +257,7 @@ class WriteAheadLog:
         """
         if not self._failed:
             self.sync()
+            self.remove_dropped()
         self._active.close(vouch=not self._failed)
         self._spare.close()
 

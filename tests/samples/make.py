@@ -126,6 +126,7 @@ def make_node(folder):
         wal.append(index, index + len(run) - 1, encoder.encode(run))
         wal.sync()
     wal.drop_before(at - OVERLAP)
+    wal.remove_dropped()
     wal.save_state(encode_hard_state(HardState(term + 1, "n2")))
     # The tail of a deposed leader: replaced by what comes next.
     stray = [(term, raft.COMMAND, 0, b"stray")] * 2

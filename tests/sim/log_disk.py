@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from typing import Final, Protocol, TypeAlias
 
 from coordsvc.base.errors import CoordsvcError, DiskFailed, DiskFull
@@ -14,6 +15,7 @@ Job: TypeAlias = Write | LogReset | int
 """An int: drop the log before this index."""
 
 FULL_PAUSE: Final[Micros] = 500 * MS
+CHORE_PAUSE: Final[Micros] = 10 * MS
 
 
 class SyncTimes(Protocol):
@@ -82,6 +84,7 @@ class LogDisk:
             if self._writes:
                 self._wal.sync()
         except DiskFull:
+            self._do_chore(self._wal.remove_dropped)
             self._owner.process.after(FULL_PAUSE, self._carry_out)
             return
         except DiskFailed as error:
@@ -94,7 +97,7 @@ class LogDisk:
         if self._waiting:
             self._begin()
         else:
-            self._prepare()
+            self._do_chore(self._wal.prepare_next)
 
     def _do_next(self) -> None:
         job = self._batch[0]
@@ -108,11 +111,20 @@ class LogDisk:
             self._wal.reset(job.index)
         else:
             self._wal.drop_before(job)
+            self._remove_later()
         self._batch.popleft()
 
-    def _prepare(self) -> None:
+    def _remove_later(self) -> None:
+        if self._wal.has_dropped:
+            self._owner.process.after(CHORE_PAUSE, self._remove_next)
+
+    def _remove_next(self) -> None:
+        self._do_chore(self._wal.remove_next)
+        self._remove_later()
+
+    def _do_chore(self, chore: Callable[[], object]) -> None:
         try:
-            self._wal.prepare_next()
+            chore()
         except DiskFull:
             pass
         except DiskFailed as error:

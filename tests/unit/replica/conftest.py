@@ -199,6 +199,7 @@ class Member:
                 self.wal.reset(job.index)
             else:
                 self.wal.drop_before(job)
+                self.wal.remove_dropped()
         self.wal.sync()
         for _ in range(writes):
             self.replica.persisted(self.cluster.now)

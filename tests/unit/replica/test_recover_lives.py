@@ -61,6 +61,7 @@ class Life:
         if self.commit > self.snapshot:
             self.write_snapshot(self.commit, self.entries[self.commit][0])
             self.wal.drop_before(max(1, self.commit + 1 - self.chance.choice((0, 3, 10))))
+            self.wal.remove_dropped()
 
     def install_snapshot(self):
         """Of a new leader, whose entries are others; a crash may come before the log is emptied."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+import threading
 
 import pytest
 
@@ -96,7 +97,7 @@ async def test_a_failure_is_told_once_when_a_batch_and_the_next_segment_fail_bot
     await sim.until(lambda: sim.errors)
     failed = asyncio.get_running_loop().create_future()
     failed.set_exception(DiskFailed("the same disk"))
-    sim.log._on_prepared(failed)
+    sim.log._on_chore_done(failed)
     assert len(sim.errors) == 1
     await sim.log.close()
 
@@ -225,4 +226,52 @@ async def test_a_full_disk_does_not_delay_what_the_present_segment_has_room_for(
         await sim.until(lambda index=index: sim.written == index)
     assert loop.time() - began < module.FULL_PAUSE_S
     sim.files.capacity = 2**40
+    await sim.log.close()
+
+
+async def fill_segments(bench):
+    bench.log.put([write(index, bytes(3_000)) for index in range(1, 30)])
+    await bench.until(lambda: bench.written == 29 and bench.wal.next_is_ready)
+    assert bench.wal.segments > 4
+
+
+async def test_writes_do_not_wait_for_dropped_segments_to_be_removed(real, monkeypatch):
+    await fill_segments(real)
+    may_remove, remove = threading.Semaphore(0), OsFiles.remove
+
+    def slowly(files, name):
+        assert may_remove.acquire(timeout=10)
+        remove(files, name)
+
+    monkeypatch.setattr(OsFiles, "remove", slowly)
+    real.log.put([write(30), 30])
+    await real.until(lambda: real.written == 30)
+    real.log.put([write(31)])
+    if real.log._kernel is None:  # the thread does both, in turns
+        may_remove.release()
+    await real.until(lambda: real.written == 31)
+    may_remove.release(100)
+    await real.until(lambda: real.wal.segments == 1)
+    assert real.errors == []
+
+
+async def test_a_write_that_lacks_room_gets_that_of_dropped_segments_at_once(sim, monkeypatch):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 60)
+    await fill_segments(sim)
+    sim.files.capacity -= sim.files.free_bytes()
+    sim.log.put([30, *(write(index, bytes(3_000)) for index in range(30, 45))])
+    try:
+        await sim.until(lambda: sim.written == 44)
+    finally:
+        await sim.log.close()
+
+
+async def test_dropped_segments_leave_a_full_disk_although_nothing_is_written(sim, monkeypatch):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 60)
+    await fill_segments(sim)
+    sim.files.capacity -= sim.files.free_bytes()
+    sim.log.put([write(index, bytes(3_000)) for index in range(30, 34)])  # takes the spare
+    await sim.until(lambda: sim.log._chores_from)
+    sim.log.put([34])
+    await sim.until(lambda: sim.wal.segments == 1)
     await sim.log.close()

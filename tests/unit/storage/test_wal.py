@@ -137,6 +137,7 @@ class TestRollOver:
             log.sync()
         assert log.segments > 3
         log.drop_before(101)
+        log.remove_dropped()
         assert log.segments == 1
         files.crash()
         again = opened(files)
@@ -147,6 +148,7 @@ class TestRollOver:
         files = disk()
         log = filled(files, 100)
         log.drop_before(40)
+        log.remove_dropped()
         files.crash()
         kept = entries_of(opened(files).recovered)
         assert set(range(40, 101)) <= set(kept)
@@ -164,6 +166,7 @@ class TestRollOver:
         # The roll happened inside the last append, which is not synced: only a crash that
         # loses it shows a newest segment without entries.
         log.drop_before(index - 1)
+        log.remove_dropped()
         files.crash()
         again = opened(files)
         assert again.recovered.records == []
@@ -172,11 +175,52 @@ class TestRollOver:
         again.close()
         assert entries_of(opened(files).recovered) == {index - 1: (b"next", 0)}
 
+    def test_a_segment_without_entries_takes_none_before_it_along(self):
+        files = disk()
+        log = filled(files, 3)
+        while log.segments < 3:
+            log.save_state(b"another term")
+            log.sync()
+        log.drop_before(2)
+        log.close()
+        assert sorted(entries_of(opened(files).recovered)) == [1, 2, 3]
+
+    def test_dropped_segments_go_one_at_a_time(self):
+        files = disk()
+        log = filled(files, 100)
+        before = segments_of(files)
+        log.drop_before(101)
+        assert segments_of(files) == before
+        log.remove_next()
+        files.crash()
+        assert segments_of(files) == before[1:]
+
+    @pytest.mark.parametrize("then", [lambda log: log.close(), lambda log: log.drop_before(1)])
+    def test_dropped_segments_stay_only_until(self, then):
+        files = disk()
+        log = filled(files, 100)
+        log.drop_before(101)
+        then(log)
+        assert len(segments_of(files)) == 1
+
+    def test_a_drop_does_not_concern_what_is_written_after_it(self):
+        files = disk()
+        log = filled(files, 100)
+        log.drop_before(101)
+        log.reset(10)
+        for index in range(11, 100):
+            log.append(index, index, payload_of(index))
+            log.sync()
+            log.remove_next()
+        log.close()
+        assert sorted(entries_of(opened(files).recovered)) == list(range(11, 100))
+
     def test_a_dropped_segment_is_used_again(self):
         files = disk()
         log = filled(files, 100)
         while not files.names()[-1].startswith("spare"):
             log.drop_before(101)
+            log.remove_dropped()
         assert SPARE in files.names()
         files.capacity = 0
         for index in range(101, 121):
@@ -189,6 +233,7 @@ class TestRollOver:
         files = disk()
         log = filled(files, 100)
         log.drop_before(101)
+        log.remove_dropped()
         while log.prepare_next():
             pass
         assert set(files.content_of(SPARE)) == {0}
@@ -248,6 +293,7 @@ def test_the_log_lives_on_a_real_disk_too(tmp_path):
         log.sync()
     log.append(90, 90, b"new")
     log.drop_before(50)
+    log.remove_dropped()
     while log.prepare_next():
         pass
     log.close()

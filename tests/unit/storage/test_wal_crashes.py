@@ -19,6 +19,10 @@ def operations():
         log.append(21, 21, b"r" * 3000)
         log.sync()
 
+    def drop(log):
+        log.drop_before(20)
+        log.remove_dropped()
+
     def truncate(log):
         log.append(5, 5, b"t" * 1000)
         log.append(6, 6, b"t" * 2500)
@@ -28,7 +32,7 @@ def operations():
         "first start": None,
         "roll": roll,
         "truncate over a roll": truncate,
-        "drop": lambda log: log.drop_before(20),
+        "drop": drop,
         "reset": lambda log: log.reset(500),
         "close": lambda log: log.close(),
         "prepare": lambda log: log.prepare_next(),
@@ -113,6 +117,7 @@ STEPS = st.one_of(
     st.tuples(st.just("state"), st.integers(0, 40)),
     st.tuples(st.just("sync")),
     st.tuples(st.just("prepare")),
+    st.tuples(st.just("remove")),
     st.tuples(st.just("drop"), st.integers(0, 8)),
     st.tuples(st.just("reset"), st.integers(-2, 20)),
     st.tuples(st.just("fail sync"), st.booleans()),
@@ -189,6 +194,9 @@ class Model:
         index = max(self.floor + 1, last - back)
         self.floor = max(self.floor, min(index, last + 1) - 1)
         self.log.drop_before(self.floor + 1)
+
+    def remove(self):
+        self.log.remove_next()
 
     def reset(self, ahead):
         index = max(self.log.last_index + ahead, self.floor, 1)
@@ -284,6 +292,7 @@ def random_step(chance):
             ("state", chance.randint(0, 40)),
             ("sync",),
             ("prepare",),
+            ("remove",),
             ("drop", chance.randint(0, 8)),
             ("reset", chance.randint(-2, 20)),
             ("fail_sync", chance.random() < 0.5),
@@ -292,7 +301,7 @@ def random_step(chance):
             ("crash",),
             ("close",),
         ],
-        [30, 8, 5, 20, 4, 6, 2, 1, 3, 6, 6, 2],
+        [30, 8, 5, 20, 4, 6, 6, 2, 1, 3, 6, 6, 2],
     )[0]
 
 

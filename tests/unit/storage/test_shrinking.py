@@ -1,0 +1,75 @@
+"""A large file goes in pieces, but never under the eyes of somebody who can still read it."""
+
+import errno
+import os
+import subprocess
+
+import pytest
+
+from coordsvc.base.errors import DiskFailed
+from coordsvc.storage import shrinking
+from coordsvc.storage.os_files import OsFiles
+
+CONTENT = b"0123456789" * 25
+
+
+@pytest.fixture
+def large(tmp_path, monkeypatch):
+    monkeypatch.setattr(shrinking, "PIECE_BYTES", 100)
+    path = tmp_path / "large"
+    path.write_bytes(CONTENT)
+    return path
+
+
+def remove(path):
+    OsFiles(path.parent).remove(path.name)
+    assert not path.exists()
+
+
+def refuse(*_):
+    raise OSError(errno.EIO, "refused")
+
+
+def test_it_goes_in_pieces_once_its_name_has_gone_for_good(large, monkeypatch):
+    done = []
+    monkeypatch.setattr(os, "fsync", lambda _: done.append(list(large.parent.iterdir())))
+    monkeypatch.setattr(os, "fdatasync", lambda file: done.append(os.fstat(file).st_size))
+    remove(large)
+    assert done == [[], 200, 100, 0]
+
+
+def test_a_reader_in_this_process_keeps_all_of_it(large):
+    with large.open("rb") as reader:
+        remove(large)
+        assert reader.read() == CONTENT
+
+
+def test_so_does_another_process(large):
+    command = ["sh", "-c", 'exec 3<"$0"; echo; read _; cat <&3', large]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as copier:
+        copier.stdout.readline()
+        remove(large)
+        assert copier.communicate(b"\n")[0] == CONTENT
+
+
+def test_so_does_another_name(large):
+    other = large.with_name("other")
+    other.hardlink_to(large)
+    remove(large)
+    assert other.read_bytes() == CONTENT
+
+
+@pytest.mark.parametrize("call", ["os.open", "fcntl.fcntl", "os.ftruncate", "os.fdatasync"])
+def test_what_cannot_go_in_pieces_goes_at_once(large, monkeypatch, call):
+    with monkeypatch.context() as patch:
+        patch.setattr(call, refuse)
+        remove(large)
+
+
+def test_it_is_not_cut_if_its_name_may_come_back(large, monkeypatch):
+    cuts = []
+    monkeypatch.setattr(os, "fsync", refuse)
+    monkeypatch.setattr(os, "ftruncate", lambda _, size: cuts.append(size))
+    with pytest.raises(DiskFailed):
+        remove(large)
+    assert cuts == []
