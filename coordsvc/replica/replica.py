@@ -91,6 +91,7 @@ class Replica:
             election_ms=settings.raft.election_ms, token=token, log=log,
         )  # fmt: skip
         self._effects = Effects()
+        self.snapshots.resume(self._effects)
         confirmations = Confirmations(self.raft, self.liveness, lease_reads=settings.lease_reads)
         self._rounds = Rounds(node, self.reads, confirmations, self.desk, self._applying)
         self._regime: tuple[NodeId | None, Term] = (None, recovered.raft.hard_state.term)

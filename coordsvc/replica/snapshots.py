@@ -49,6 +49,12 @@ class SnapshotTraffic:
 
     # Its own.
 
+    def resume(self, effects: Effects) -> None:
+        """Drop the log behind the snapshot of a start: the last process may not have got to it."""
+        through = self.compaction.last - self.compaction.entries_kept
+        if through > 0:
+            effects.drop_log_before = through + 1
+
     def shorten(
         self, machine: StateMachine, now: Millis, short_of_room: bool, effects: Effects
     ) -> bool:

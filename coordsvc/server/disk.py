@@ -164,7 +164,6 @@ class LogWriter:
                 self._until_there_is_room(partial(self._wal.reset, job.index))
             else:
                 self._wal.drop_before(job)
-                self._chores_from = 0.0  # they make room now
         started = _now()
         self._until_there_is_room(self._wal.sync)
         return writes, _now() - started
@@ -238,7 +237,8 @@ class LogWriter:
         self._at_chore = False
         error = work.exception()
         if error is None:
-            self._loop.call_later(CHORE_PAUSE_S, self._maybe_do_chore)
+            pause_s = CHORE_PAUSE_S + max(0.0, self._chores_from - _now())
+            self._loop.call_later(pause_s, self._maybe_do_chore)
         elif isinstance(error, Exception):
             self._fail(error)
 

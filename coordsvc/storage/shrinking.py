@@ -10,6 +10,7 @@ import fcntl
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -17,7 +18,11 @@ from typing import Final
 
 from coordsvc.base import limits
 
+SMALL_BYTES_MAX: Final = limits.SEGMENT_BYTES
+"""So much goes at once: writes may wait for the removal of a segment, and each piece is a sync."""
 PIECE_BYTES: Final = 4 * limits.MIB
+PATIENCE_S: Final = 1.0
+"""After this the rest goes at once: the transfer of a snapshot may wait, and would be given up."""
 
 
 def remove(path: Path, sync_names: Callable[[], None]) -> None:
@@ -42,17 +47,19 @@ def remove(path: Path, sync_names: Callable[[], None]) -> None:
 
 def _open_if_large(path: Path) -> int | None:
     with suppress(OSError):
-        if path.lstat().st_size > PIECE_BYTES:
+        if path.lstat().st_size > SMALL_BYTES_MAX:
             return os.open(path, os.O_RDWR | os.O_CLOEXEC)
     return None
 
 
 def _shrink(descriptor: int) -> None:
-    status = os.fstat(descriptor)
+    status, until = os.fstat(descriptor), time.monotonic() + PATIENCE_S
     if status.st_nlink == 0 and _is_only_opener(descriptor):
         for size in reversed(range(0, status.st_size, PIECE_BYTES)):
             os.ftruncate(descriptor, size)
             os.fdatasync(descriptor)  # or a journal would free many pieces with one commit
+            if time.monotonic() >= until:
+                return
 
 
 def _is_only_opener(descriptor: int) -> bool:

@@ -17,7 +17,7 @@ from coordsvc.storage.snapshot_format import Checker, Encoder, SnapshotHead, ver
 
 _NAME: Final = re.compile(r"(\d{20})-(\d{20})\.snap")
 _TMP: Final = ".tmp"
-_SYNC_EVERY_BYTES: Final = 4 * limits.MIB  # or the last sync would hold up the log's for long
+_SYNC_EVERY_BYTES: Final = 2 * limits.MIB  # the log's syncs wait behind each of these
 READ_BYTES: Final = limits.SNAPSHOT_CHUNK_BYTES
 
 

@@ -257,7 +257,6 @@ class WriteAheadLog:
         """
         if not self._failed:
             self.sync()
-            self.remove_dropped()
         self._active.close(vouch=not self._failed)
         self._spare.close()
 

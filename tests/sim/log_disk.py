@@ -60,6 +60,7 @@ class LogDisk:
 
     def interrupt(self) -> None:
         """Begin with what is under way; the power will fail in the middle, or has not yet."""
+        self._wal.remove_next()
         while self._batch:
             self._do_next()
         if self._writes:

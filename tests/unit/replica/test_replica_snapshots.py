@@ -132,3 +132,20 @@ def test_a_crash_between_a_snapshot_and_the_reset_of_the_log_costs_nothing(make_
     member.crash()
     member.boot()
     assert member.replica.raft.last_index >= applied, "acknowledged entries were lost"
+
+
+def test_a_start_drops_the_log_that_the_last_process_has_left_behind_its_snapshot(
+    make_cluster, monkeypatch
+):
+    cluster = make_cluster("a", entries=20)
+    member = cluster.members["a"]
+    monkeypatch.setattr(member.wal, "remove_dropped", lambda: None)
+    client = cluster.client("a")
+    for _ in range(21):
+        client.put("/a", bytes(20_000))
+        cluster.advance(50)
+    assert member.wal.segments > 5
+    cluster.stop("a")
+    cluster.start("a")
+    cluster.settle()
+    assert member.wal.segments <= 3

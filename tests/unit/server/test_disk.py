@@ -267,7 +267,7 @@ async def test_a_write_that_lacks_room_gets_that_of_dropped_segments_at_once(sim
 
 
 async def test_dropped_segments_leave_a_full_disk_although_nothing_is_written(sim, monkeypatch):
-    monkeypatch.setattr(module, "FULL_PAUSE_S", 60)
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 0.1)
     await fill_segments(sim)
     sim.files.capacity -= sim.files.free_bytes()
     sim.log.put([write(index, bytes(3_000)) for index in range(30, 34)])  # takes the spare

@@ -1,11 +1,13 @@
 """A large file goes in pieces, but never under the eyes of somebody who can still read it."""
 
 import errno
+import fcntl
 import os
 import subprocess
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.base.errors import DiskFailed
 from coordsvc.storage import shrinking
 from coordsvc.storage.os_files import OsFiles
@@ -16,6 +18,7 @@ CONTENT = b"0123456789" * 25
 @pytest.fixture
 def large(tmp_path, monkeypatch):
     monkeypatch.setattr(shrinking, "PIECE_BYTES", 100)
+    monkeypatch.setattr(shrinking, "SMALL_BYTES_MAX", 200)
     path = tmp_path / "large"
     path.write_bytes(CONTENT)
     return path
@@ -30,12 +33,27 @@ def refuse(*_):
     raise OSError(errno.EIO, "refused")
 
 
-def test_it_goes_in_pieces_once_its_name_has_gone_for_good(large, monkeypatch):
+@pytest.mark.parametrize(("patience_s", "sizes"), [(60, [200, 100, 0]), (0, [200])])
+def test_it_goes_in_pieces_once_its_name_has_gone_for_good(large, monkeypatch, patience_s, sizes):
+    with large.open("r+b") as file:
+        try:
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        except (OSError, AttributeError):
+            pytest.skip("this file system gives no leases")
+    monkeypatch.setattr(shrinking, "PATIENCE_S", patience_s)
     done = []
     monkeypatch.setattr(os, "fsync", lambda _: done.append(list(large.parent.iterdir())))
     monkeypatch.setattr(os, "fdatasync", lambda file: done.append(os.fstat(file).st_size))
     remove(large)
-    assert done == [[], 200, 100, 0]
+    assert done == [[], *sizes]
+
+
+def test_a_segment_goes_without_a_sync(tmp_path, monkeypatch):
+    path = tmp_path / "segment"
+    path.touch()
+    os.truncate(path, limits.SEGMENT_BYTES)
+    monkeypatch.setattr(os, "fsync", refuse)
+    remove(path)
 
 
 def test_a_reader_in_this_process_keeps_all_of_it(large):

@@ -182,6 +182,7 @@ class TestRollOver:
             log.save_state(b"another term")
             log.sync()
         log.drop_before(2)
+        log.remove_dropped()
         log.close()
         assert sorted(entries_of(opened(files).recovered)) == [1, 2, 3]
 
@@ -195,12 +196,11 @@ class TestRollOver:
         files.crash()
         assert segments_of(files) == before[1:]
 
-    @pytest.mark.parametrize("then", [lambda log: log.close(), lambda log: log.drop_before(1)])
-    def test_dropped_segments_stay_only_until(self, then):
+    def test_dropped_segments_stay_only_until_the_next_drop(self):
         files = disk()
         log = filled(files, 100)
         log.drop_before(101)
-        then(log)
+        log.drop_before(1)
         assert len(segments_of(files)) == 1
 
     def test_a_drop_does_not_concern_what_is_written_after_it(self):
