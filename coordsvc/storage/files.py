@@ -45,6 +45,13 @@ class File(Protocol):
 
         """
 
+    def uncache(self) -> None:
+        """Advise the system that what is synced of the file will not be read soon. Never fails.
+
+        Or the log and snapshots fill its cache, and all of that is freed when they are removed: a
+        virtual machine that hands free memory back to its host then held syncs for 150 ms.
+        """
+
     def descriptor(self) -> int:
         """Return the number by which the system knows the open file; -1 if it does not."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -79,6 +79,11 @@ class OsFile:
             os.fdatasync(self._descriptor)
         except OSError as error:
             raise _refusal("fdatasync", self._place, error, room_matters=False) from error
+
+    def uncache(self) -> None:
+        """Advise the system that what is synced of the file will not be read soon."""
+        with suppress(OSError):  # it is only advice
+            os.posix_fadvise(self._descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
 
     def descriptor(self) -> int:
         """Return the number by which the system knows the open file."""

@@ -217,6 +217,10 @@ class Active:
             self.write_and_sync()
         self._file.close()
 
+    def uncache(self) -> None:
+        """Let the system's cache go of it: only a start reads a segment."""
+        self._file.uncache()
+
     def sealed(self) -> Sealed:
         """Return what is remembered of this segment when the next one takes over."""
         assert not self._pending

@@ -294,6 +294,7 @@ class _Draft:
         self.size += len(data)
         if self.size - self._synced >= _SYNC_EVERY_BYTES:
             self._file.sync()
+            self._file.uncache()
             self._synced = self.size
 
     def commit(self, head: SnapshotHead) -> SnapshotFile:

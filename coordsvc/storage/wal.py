@@ -287,6 +287,7 @@ class WriteAheadLog:
 
     def _active_done(self, successor: Active) -> None:
         self._sealed.append(self._active.sealed())
+        self._active.uncache()
         self._active.close(vouch=False)
         self._active = successor
 

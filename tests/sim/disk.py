@@ -139,6 +139,11 @@ class SimFile:
         self._files.step()
         self._inode.sync()
 
+    def uncache(self) -> None:
+        self._check()
+        if not self._inode.versions:
+            self._files.uncached.append(self._name)
+
     def descriptor(self) -> int:
         return -1
 
@@ -171,6 +176,8 @@ class SimFiles:
         self.fail_writes = False
         self.misdirect_next: int | None = None
         """By how many bytes the next write lands elsewhere."""
+        self.uncached: list[str] = []
+        """The files that the cache has let go of; it keeps those that are not synced."""
         self.sync_ms = 0
         self.syncs = 0
         self.waited_ms = 0

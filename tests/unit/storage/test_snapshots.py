@@ -102,6 +102,7 @@ def test_a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long()
     for _ in range(9):
         writer.write(bytes(limits.MIB))
     assert files.syncs == before + 4
+    assert len(files.uncached) == 4
 
 
 def test_a_draft_is_no_snapshot():

@@ -144,6 +144,11 @@ class TestRollOver:
         assert again.recovered.state == b"the state"
         assert again.last_index == 100
 
+    def test_only_the_segment_that_is_written_stays_in_the_cache(self):
+        files = disk()
+        filled(files, 100)
+        assert files.uncached == segments_of(files)[:-1] != []
+
     def test_drop_keeps_what_it_must(self):
         files = disk()
         log = filled(files, 100)
