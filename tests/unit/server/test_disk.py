@@ -163,7 +163,11 @@ async def test_room_that_lacks_in_the_middle_of_a_segment_is_waited_for_too(
 
 
 async def test_segments_that_cannot_be_removed_for_want_of_room_go_later(sim, monkeypatch):
-    def refuse(_files, _name, _new=None):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 0.02)
+    refused = []
+
+    def refuse(_files, name):
+        refused.append(name)
         raise DiskFull("copied on write")
 
     sim.log.put([write(index, bytes(3_000)) for index in range(1, 20)])
@@ -172,10 +176,11 @@ async def test_segments_that_cannot_be_removed_for_want_of_room_go_later(sim, mo
     with monkeypatch.context() as patch:
         patch.setattr(SimFiles, "remove", refuse)
         sim.log.put([15, write(20)])
-        await sim.until(lambda: sim.written == 20)
+        await sim.until(lambda: sim.written == 20 and refused)
+        sim.log.put([15, write(21)])  # which meets those that are left
+        await sim.until(lambda: sim.written == 21)
+    await sim.until(lambda: not sim.wal.has_dropped)
     assert sim.errors == []
-    sim.log.put([15, write(21)])
-    await sim.until(lambda: sim.written == 21)
     assert sim.wal.segments < segments
     await sim.log.close()
 
