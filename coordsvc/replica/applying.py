@@ -9,7 +9,7 @@ from coordsvc.base.errors import VersionUnknown
 from coordsvc.base.ids import Index, Millis
 from coordsvc.raft.messages import COMMAND, RAFTS_OWN
 from coordsvc.raft.node import RaftNode
-from coordsvc.replica.checkpoints import CHECKPOINT_EVERY, Checkpoints
+from coordsvc.replica.checkpoints import Checkpoints
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.reads import ReadQueue
 from coordsvc.replica.telling import Telling
@@ -68,7 +68,8 @@ class Applying:
         room, tree = CHANGES_PER_TURN_MAX, machine.tree
         tree.effort = 0
         while index < last:
-            stop = min(last, index - index % CHECKPOINT_EVERY + CHECKPOINT_EVERY)
+            checkpoint = self._checkpoints.next_after(index)
+            stop = min(last, checkpoint)
             for _term, kind, stamp_ms, data in self._raft.entries(index + 1, stop):
                 index += 1
                 if kind == COMMAND:
@@ -91,5 +92,5 @@ class Applying:
                         f"entry {index} is of kind {kind}, which this program has not:"
                         " start the version of coordsvc that the other members run"
                     )
-            if stop % CHECKPOINT_EVERY == 0:
+            if stop == checkpoint:
                 self._checkpoints.add(stop, machine.digest)

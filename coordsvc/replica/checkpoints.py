@@ -6,24 +6,39 @@ from collections import Counter
 from typing import Final
 
 from coordsvc.base.ids import Index, NodeId
+from coordsvc.state.machine import StateMachine
 
 CHECKPOINT_EVERY = 1_024  # entries; not Final: the simulator makes it small
 CHECKPOINTS_KEPT: Final = 256
 
 
 class Checkpoints:
-    """The digests at the latest multiples of CHECKPOINT_EVERY."""
+    """The digests at the latest multiples of CHECKPOINT_EVERY, and where they were asked for."""
 
-    __slots__ = ("_digests", "latest")
+    __slots__ = ("_digests", "_wanted", "latest")
 
     def __init__(self) -> None:
         self._digests: dict[Index, int] = {}
+        self._wanted: Index = 0
         self.latest: Index = 0
+        """The last of the multiples."""
+
+    def want(self, index: Index, machine: StateMachine) -> None:
+        """Have the digest at `index` noted, unless `machine` is past it. The last wish counts."""
+        self._wanted = index
+        if machine.revision == index:
+            self.add(index, machine.digest)
+
+    def next_after(self, index: Index) -> Index:
+        """Return where the next digest is to be noted."""
+        regular = index - index % CHECKPOINT_EVERY + CHECKPOINT_EVERY
+        return self._wanted if index < self._wanted < regular else regular
 
     def add(self, index: Index, digest: int) -> None:
-        """Note the digest of the state at `index`, which is above all earlier ones."""
+        """Note the digest of the state at `index`, which is below no earlier one."""
         self._digests[index] = digest
-        self.latest = index
+        if index % CHECKPOINT_EVERY == 0:
+            self.latest = index
         if len(self._digests) > CHECKPOINTS_KEPT:
             del self._digests[next(iter(self._digests))]
 
@@ -42,9 +57,9 @@ class Comparison:
 
     __slots__ = ("digests", "index", "told")
 
-    def __init__(self, index: Index, node: NodeId, digest: int) -> None:
+    def __init__(self, index: Index) -> None:
         self.index = index
-        self.digests = {node: digest}
+        self.digests: dict[NodeId, int] = {}
         self.told: dict[NodeId, None] = {}
         """Who has been told already that it differs."""
 

@@ -2,10 +2,10 @@
 
 Nothing here is replicated. A member that runs out of room says so to all others, and while one
 has an alarm nobody takes what makes the state grow: a log that cannot be written stops more than
-one member's clients. And at every CHECKPOINT_EVERY entries each member notes the digest of its
-state; the leader compares. A member that differs from a majority stops serving and applying, and
-asks for a snapshot; its log, term and vote are sound and stay. Members also say which versions of
-the state machine they have (upgrade.py).
+one member's clients. And each member tells the digest of its state to the leader, which compares
+(comparing.py). A member that differs from a majority stops serving and applying, and asks for a
+snapshot; its log, term and vote are sound and stay. Members also say which versions of the state
+machine they have (upgrade.py).
 """
 
 from __future__ import annotations
@@ -17,22 +17,24 @@ from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica import messages
-from coordsvc.replica.checkpoints import Checkpoints, Comparison
+from coordsvc.replica.checkpoints import Checkpoints
+from coordsvc.replica.comparing import Comparing
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.disk_room import DiskRoom
 from coordsvc.replica.effects import Effects
+from coordsvc.replica.ports import Stateful
 from coordsvc.replica.slow_log import SlowLog
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.upgrade import Upgrade
 from coordsvc.replica.writing import LogWrites
 from coordsvc.state import versions
 
-COMPARE_MS: Final = 2_000
-"""How often to compare, or to ask for what is to rebuild this state."""
+MEND_MS: Final = 2_000
+"""How often to ask for what is to rebuild this state."""
 DIFFERS: Final = "the state of this replica differs from the others': it is being rebuilt"
 
 
-class Host(Protocol):
+class Host(Stateful, Protocol):
     """What the replica does when its own state turns out to be wrong."""
 
     @property
@@ -71,18 +73,17 @@ class Health:
         self.upgrade = Upgrade(node, raft, ours, log=log)
         self.differs = False
         """Whether this state is known to be wrong: serve nobody, apply nothing."""
-        self.disputed = False
-        """Whether members differ and no majority says who is right; known to the leader."""
+        self.comparing = Comparing(
+            host, raft, self.checkpoints, snapshots, outvoted=self._found_out, log=log
+        )
         self._node = node
         self._host = host
         self._raft = raft
         self._desk = desk
         self._snapshots = snapshots
         self._log = log
-        self._comparison: Comparison | None = None
-        self._candidate: Index = 0
-        self._compared: Index = 0
-        self._next_at: Millis = 0
+        self._asked: tuple[NodeId, Index] | None = None
+        self._mend_at: Millis = 0
         self._slow_log = SlowLog(0)
 
     def receive(
@@ -93,10 +94,11 @@ class Health:
             case messages.DiskAlarm():
                 self.room.told(peer, full=message.full)
             case messages.DigestQuery():
-                digest = self.checkpoints.digest_at(message.index)
-                effects.send.append((peer, messages.DigestReply(message.index, digest)))
+                self._asked = peer, message.index
+                self.checkpoints.want(message.index, self._host.machine)
+                self._answer(peer, message.index, effects)
             case messages.DigestReply():
-                self._on_reply(peer, message, now, effects)
+                self.comparing.on_reply(peer, message, now, effects)
             case messages.Rebuild():
                 self._on_rebuild(peer, message, now)
             case messages.RebuildRequest():
@@ -117,6 +119,7 @@ class Health:
     def link_made(self, peer: NodeId, effects: Effects) -> None:
         """A connection stands: what the peer said on an older one is said again if it holds."""
         self.link_lost(peer)
+        self.comparing.linked[peer] = None
         effects.send.append((peer, self.upgrade.ours))
         if self.room.alarm:
             effects.send.append((peer, messages.DiskAlarm(True)))
@@ -125,25 +128,26 @@ class Health:
         """Nobody is held up by a member that cannot say that it has room again."""
         self.room.told(peer, full=False)
         self.upgrade.link_lost(peer)
+        self.comparing.linked.pop(peer, None)
 
     # Comparing.
 
     def tick(self, now: Millis, effects: Effects) -> None:
-        """Look at the log; compare, or press for a rebuild, every COMPARE_MS."""
+        """Look at the log; compare, or press for a rebuild."""
         if self._host.leading:
             self._look_at_log(now)
-        if now < self._next_at:
-            return
-        self._next_at = now + COMPARE_MS
-        if self.differs:
+            if now >= self.comparing.look_at:
+                self.compare(now, effects)
+        if self._asked is not None:
+            self._answer(*self._asked, effects)
+        if self.differs and now >= self._mend_at:
+            self._mend_at = now + MEND_MS
             self._mend(now, effects)
-            return
-        self._conclude()
-        candidate, self._candidate = self._candidate, self.checkpoints.latest
-        # By now the others have reached it too, unless they are behind for another reason.
-        if self._host.leading and candidate > self._compared:
-            self._compared = candidate
-            self._compare(candidate, effects)
+
+    def compare(self, now: Millis, effects: Effects) -> None:
+        """Go on comparing, if that is this member's business."""
+        if self._host.leading and not self.differs:
+            self.comparing.go_on(now, effects)
 
     def _look_at_log(self, now: Millis) -> None:
         raft = self._raft
@@ -157,51 +161,12 @@ class Health:
             handed = self._host.hand_over(now)
             self._log.warning("the log is slow: leadership is handed over", handed=handed)
 
-    def _compare(self, index: Index, effects: Effects) -> None:
-        digest = self.checkpoints.digest_at(index)
-        if digest:
-            self._comparison = Comparison(index, self._node, digest)
-            self._to_all(messages.DigestQuery(index), effects)
-
-    def _on_reply(
-        self, peer: NodeId, message: messages.DigestReply, now: Millis, effects: Effects
-    ) -> None:
-        comparison = self._comparison
-        if comparison is None or comparison.index != message.index or not message.digest:
-            return
-        comparison.digests[peer] = message.digest
-        agreed = comparison.agreed(self._raft.membership.voters)
-        self._snapshots.held = not agreed and comparison.contradictory
-        if not agreed:
-            return
-        for node, digest in comparison.digests.items():
-            if digest == agreed or node in comparison.told:
-                continue
-            comparison.told[node] = None
-            if node == self._node:
-                self._found_out(message.index, digest, agreed, now)
-            else:
-                self._log.error(
-                    "the state of a member differs",
-                    member=node, index=message.index, digest=digest, majority=agreed,
-                )  # fmt: skip
-                effects.send.append((node, messages.Rebuild(message.index, agreed)))
-
-    def _conclude(self) -> None:
-        """Close the last comparison: whoever has not answered will be asked at the next one."""
-        comparison, self._comparison = self._comparison, None
-        if comparison is None or not self._host.leading:
-            self.disputed = self._snapshots.held = self.disputed and self._host.leading
-            return
-        voters = self._raft.membership.voters
-        self.disputed = comparison.contradictory and not comparison.agreed(voters)
-        self._snapshots.held = self.disputed
-        if self.disputed:
-            digests = ", ".join(f"{node}: {each}" for node, each in comparison.digests.items())
-            self._log.error(
-                "the states of members differ, and no majority agrees",
-                index=comparison.index, digests=digests,
-            )  # fmt: skip
+    def _answer(self, peer: NodeId, index: Index, effects: Effects) -> None:
+        """Tell the digest that was asked for, once the state is so far. A wrong one has no say."""
+        if self.differs or self._host.applied >= index:
+            self._asked = None
+            digest = 0 if self.differs else self.checkpoints.digest_at(index)
+            effects.send.append((peer, messages.DigestReply(index, digest)))
 
     # Being the one that differs.
 
@@ -218,8 +183,9 @@ class Health:
             index=index, digest=digest, majority=majority,
         )  # fmt: skip
         self.differs = True
-        self._comparison = None
-        self._next_at = now
+        self._mend_at = now
+        self.comparing.forget()
+        self._snapshots.stop_all(now)
         self._desk.send_away(codes.BEHIND, DIFFERS)
 
     def _mend(self, now: Millis, effects: Effects) -> None:
@@ -251,7 +217,7 @@ class Health:
             self._log.warning("the state of this replica is rebuilt", index=index)
         self.differs = False
         self.checkpoints.clear()
-        self._candidate = 0
+        self.comparing.forget()
 
     def _to_all(self, message: messages.HealthMessage, effects: Effects) -> None:
         members = self._raft.membership

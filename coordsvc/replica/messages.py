@@ -91,7 +91,7 @@ class DiskAlarm:
 
 @dataclass(frozen=True, slots=True)
 class DigestQuery:
-    """The leader asks for the digest of the state at `index`."""
+    """The leader asks for the digest of the state at `index`; answered when that is reached."""
 
     index: Index
 

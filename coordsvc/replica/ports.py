@@ -6,6 +6,7 @@ from typing import Protocol
 
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
 from coordsvc.state.events import Event, LockChange
+from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
 
 
@@ -54,3 +55,15 @@ class Client(Protocol):
 
     def leader_changed(self, leader: NodeId | None, term: Term) -> None:
         """Pass on who leads; said again when the members change."""
+
+
+class Stateful(Protocol):
+    """A member, and its state: another object after each snapshot that it was sent."""
+
+    @property
+    def node(self) -> NodeId:
+        """Its name."""
+
+    @property
+    def machine(self) -> StateMachine:
+        """Its state."""

@@ -277,6 +277,7 @@ class Replica:
     ) -> None:
         """A piece of the snapshot file at `meta` was read for a follower."""
         self.snapshots.piece(read, meta, total=total, data=data, now=now, effects=self._effects)
+        self.health.compare(now, self._effects)
 
     def chunk_stored(self, store: StoreChunk) -> None:
         """A piece of a snapshot being received is written; more of it is to come."""
@@ -405,8 +406,11 @@ class Replica:
             self._rounds.confirmed(token, index, now, self._effects)
         for token in ready.reads_failed:
             self._rounds.failed(token)
-        for peer in ready.snapshot_to if not self.health.differs else ():
-            self.snapshots.send_to(peer, now, self._effects)
+        for peer in ready.snapshot_to:
+            if self.health.differs:  # Raft is to ask again: it may be rebuilt while it leads
+                self.raft.snapshot_sent(peer, 0, ok=False, now=now)
+            else:
+                self.snapshots.send_to(peer, now, self._effects)
 
     def _on_forward(self, peer: NodeId, message: messages.Forward, now: Millis) -> None:
         self._follow_leadership(now)
@@ -433,6 +437,7 @@ class Replica:
             self.leader_changes += 1
             self._leader_known_at = now
         self._proposals.clear()
+        self.health.comparing.forget()
         if leader == self.node:
             self._due.lead(self.machine, now)
             self.health.upgrade.lead()

@@ -25,8 +25,8 @@ class SnapshotTraffic:
     """One replica's snapshots, its own and others'. What is to be done goes into `effects`."""
 
     __slots__ = (
-        "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender", "_waiting", "compaction",
-        "held", "look_at", "receiver",
+        "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender", "_unvouched", "_waiting",
+        "compaction", "held", "look_at", "receiver",
     )  # fmt: skip
 
     def __init__(self, raft: RaftNode, compaction: Compaction) -> None:
@@ -34,6 +34,8 @@ class SnapshotTraffic:
         self._sender = Sender()
         self._waiting: dict[NodeId, None] = {}
         """Followers that need a newer snapshot than there is."""
+        self._unvouched: dict[NodeId, tuple[SnapshotChunk, Millis]] = {}
+        """First pieces that wait for a comparison (comparing.py), and since when."""
         self._nodes_held = 0
         """How many nodes the latest snapshot holds, as far as is known."""
         self._nodes_taken = 0
@@ -118,6 +120,10 @@ class SnapshotTraffic:
         """Return the followers that are being sent a snapshot."""
         return self._sender.active()
 
+    def is_owed_one(self, peer: NodeId) -> bool:
+        """Tell whether a follower is being sent a snapshot, or waits for one to be taken."""
+        return peer in self._waiting or peer in self._sender.active()
+
     def send_to(self, peer: NodeId, now: Millis, effects: Effects) -> None:
         """A follower needs a snapshot; begin, unless one is on its way.
 
@@ -132,7 +138,7 @@ class SnapshotTraffic:
 
     def send_latest(self, peer: NodeId, now: Millis, effects: Effects) -> None:
         """Begin to send the newest snapshot, wherever it ends, unless one is on its way."""
-        if self._sender.start(peer, now) and not self.held:
+        if self._sender.start(peer, now):
             effects.read_snapshot.append(ReadSnapshot(peer, 0, 0))
 
     def piece(
@@ -145,10 +151,28 @@ class SnapshotTraffic:
         now: Millis,
         effects: Effects,
     ) -> None:
-        """A piece was read; send it, if it is still wanted."""
-        if self._sender.piece(read.peer, meta.index, total, now) and not self.held:
-            chunk = SnapshotChunk(self._raft.term, meta, read.offset, total, data)
+        """A piece was read; send it, if it is still wanted. The first one waits for `release`."""
+        if not self._sender.piece(read.peer, meta.index, total, now):
+            return
+        chunk = SnapshotChunk(self._raft.term, meta, read.offset, total, data)
+        if read.index == 0:
+            self._unvouched[read.peer] = chunk, now
+        elif not self.held:
             effects.send.append((read.peer, chunk))
+
+    @property
+    def unvouched_index(self) -> Index:
+        """The index of the newest snapshot that waits for `release`; 0: none does."""
+        return max((chunk.meta.index for chunk, _ in self._unvouched.values()), default=0)
+
+    def release(self, read_by: Millis, now: Millis, effects: Effects) -> list[NodeId]:
+        """Send the first pieces that were read by that time; return to whom."""
+        peers = [peer for peer, (_, since) in self._unvouched.items() if since <= read_by]
+        for peer in peers:
+            chunk, _ = self._unvouched.pop(peer)
+            self._sender.piece(peer, chunk.meta.index, chunk.total, now)  # its patience begins now
+            effects.send.append((peer, chunk))
+        return peers
 
     def on_ack(self, peer: NodeId, message: SnapshotAck, now: Millis, effects: Effects) -> None:
         """The follower has so much of it: go on, or be done."""
@@ -162,9 +186,15 @@ class SnapshotTraffic:
     def stop_sending(self, peer: NodeId, now: Millis) -> None:
         """Give a transfer up; Raft asks again if it is still needed."""
         self._waiting.pop(peer, None)
+        self._unvouched.pop(peer, None)
         index = self._sender.stop(peer)
         if index is not None:
             self._raft.snapshot_sent(peer, index, ok=False, now=now)
+
+    def stop_all(self, now: Millis) -> None:
+        """Give up every transfer: this state is wrong."""
+        for peer in (*self._waiting, *self._sender.active()):
+            self.stop_sending(peer, now)
 
     def damaged(self, peer: NodeId, now: Millis) -> None:
         """What was to be sent turned out to be damaged: have another taken if it is the latest.
@@ -188,6 +218,7 @@ class SnapshotTraffic:
     def follow(self) -> None:
         """Another replica leads: sending is its business."""
         self._waiting.clear()
+        self._unvouched.clear()
         for peer in self._sender.active():
             self._sender.stop(peer)
 

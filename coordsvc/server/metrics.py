@@ -93,7 +93,7 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
     (
         "state_diverged",
         "Whether this node's state is known to be wrong, or it sees members disagree.",
-        lambda s: s.replica.health.differs or s.replica.health.disputed,
+        lambda s: s.replica.health.differs or s.replica.health.comparing.disputed,
     ),
     (
         "certificate_expiry_timestamp_seconds",

@@ -83,7 +83,8 @@ def info_of(name: NodeId, number: int = 0, *, joins: bool = False) -> MemberInfo
 class SimLogger:
     """A Logger that writes into the trace of the run."""
 
-    def __init__(self, world: World, source: str) -> None:
+    def __init__(self, world: World, source: str, warned: set[str] | None = None) -> None:
+        self._warned = set() if warned is None else warned
         self._world = world
         self._source = source
 
@@ -95,7 +96,12 @@ class SimLogger:
         what = " ".join(f"{name}={value}" for name, value in fields.items())
         self._world.trace(self._source, f"{event} {what}")
 
-    warning = error = info
+    def warning(self, event: str, **fields: object) -> None:
+        """Trace it, and note that it was said."""
+        self._warned.add(event)
+        self.info(event, **fields)
+
+    error = info
 
 
 class SimServer:
@@ -132,7 +138,7 @@ class SimServer:
         self._timer_at: Millis = 0
         self.process = Process(world, self.name)
         machine.boots += 1
-        self.log = SimLogger(world, self.name)
+        self.log = SimLogger(world, self.name, observer.warned.setdefault(self.name, set()))
         if machine.condemned:
             raise CorruptData("the operator has condemned it")
         machine.look_for_damage()
@@ -374,7 +380,7 @@ class SimServer:
                 self.replica.snapshot_installed(chunk, found, self.now_ms())
                 if self.replica.machine is not before:
                     self.log.info("snapshot installed", index=chunk.meta.index)
-                    self.observer.installed(self.name, self.replica, chunk.meta)
+                    self.observer.installed(self.name, self.replica, chunk.meta, chunk.peer)
         self.schedule()
 
     # The end.

@@ -12,6 +12,7 @@ from coordsvc.raft.messages import Entry, SnapshotMeta
 from coordsvc.raft.node import Role
 from coordsvc.replica.applying import Apply, Skip
 from coordsvc.replica.codec import decode_entries
+from coordsvc.replica.comparing import UNVOUCHED
 from coordsvc.replica.effects import Effects, Write
 from coordsvc.replica.replica import Recovered, Replica
 from coordsvc.state.arguments import MalformedCommand
@@ -76,8 +77,10 @@ class Observer:
         self.wrong: dict[NodeId, None] = {}
         """Who has a wrong state, planted or caught from another, and was not rebuilt yet."""
         self.wrong_spread = False
-        """Whether one with a wrong state led before it was found, and others took that over. Then
+        """Whether one with a wrong state led and had no witness, and others took that over. Then
         nobody can tell any more who is right."""
+        self.warned: dict[NodeId, set[str]] = {}
+        """What each has warned of in its log."""
         self.rebuilt = 0
         """How often a wrong state was found and replaced."""
 
@@ -89,8 +92,9 @@ class Observer:
         self.time.restarted(node)
         snapshot = recovered.raft.snapshot
         digest = recovered.machine.digest.to_bytes(8, "big")
-        if not self.raft.differs(snapshot.index, digest):
+        if not (_is_planted(recovered.machine) or self.raft.differs(snapshot.index, digest)):
             self.wrong.pop(node, None)  # what was wrong was only in memory
+        self.raft.lost_term(node, recovered.raft.hard_state.term + 1)
         self.raft.restarted(
             node,
             snapshot_index=snapshot.index,
@@ -146,18 +150,18 @@ class Observer:
         wrong = type(machine._digest)(machine.digest ^ 0x5A5A5A5A)
         machine._digest = machine._short_ways.digest = wrong
 
-    def installed(self, node: NodeId, replica: Replica, meta: SnapshotMeta) -> None:
+    def installed(self, node: NodeId, replica: Replica, meta: SnapshotMeta, sender: NodeId) -> None:
         """A replica went on from a snapshot that another one sent."""
         self.snapshots_installed += 1
         digest = replica.machine.digest.to_bytes(8, "big")
-        if self.wrong and self.raft.differs(meta.index, digest):
+        if _is_planted(replica.machine) or self.raft.differs(meta.index, digest):
+            if not (self.wrong_spread or (self.wrong and UNVOUCHED in self.warned[sender])):
+                raise WrongResult(f"{sender} sent a wrong state to {node} as if it were compared")
             self.wrong[node] = None
             self.wrong_spread = True
         elif node in self.wrong:
             del self.wrong[node]
             self.rebuilt += 1
-            if replica.machine.tree.nodes[paths.ROOT].data == b"wrong":
-                raise WrongResult(f"{node} was rebuilt and is still wrong")
         self.raft.restored(node, meta.index, meta.term)
 
     def observe(self, node: NodeId, replica: Replica) -> None:
@@ -308,3 +312,8 @@ class Observer:
 def _plain(value: Value) -> Value:
     """Return a value as it is after a snapshot, or on the wire: arrays are all one."""
     return [_plain(each) for each in value] if isinstance(value, (list, tuple)) else value
+
+
+def _is_planted(machine: StateMachine) -> bool:
+    """Tell a wrong state also where no sound member has come as far."""
+    return machine.tree.nodes[paths.ROOT].data == b"wrong"

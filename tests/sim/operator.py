@@ -86,7 +86,7 @@ class Operator:
         """
         servers = self._servers
         leader = servers.leader()
-        disputed = leader is not None and servers.servers[leader].replica.health.disputed
+        disputed = leader is not None and servers.servers[leader].replica.health.comparing.disputed
         wrong = list(servers.observer.wrong)
         if disputed and self._disputed and len(wrong) == 1 and not self.is_busy:
             servers.world.trace("operator", f"{wrong[0]} is wrong and is to be rebuilt")

@@ -20,12 +20,12 @@ from coordsvc.raft.ready import Ready
 from coordsvc.replica import writing
 from coordsvc.replica.cluster_time import ClusterTime
 from coordsvc.replica.codec import encode_hard_state
+from coordsvc.replica.comparing import Comparing
 from coordsvc.replica.confirming import Confirmations
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects, LogReset, Restored, StoreChunk
 from coordsvc.replica.gate import Gate
-from coordsvc.replica.health import Health
 from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.reads import ReadQueue
 from coordsvc.replica.replica import Replica
@@ -240,7 +240,7 @@ def lock_delay_ignored(patch: pytest.MonkeyPatch) -> None:
 
 
 def digests_not_compared(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Health, "_on_reply", lambda self, *_: None)
+    patch.setattr(Comparing, "on_reply", lambda self, *_: None)
 
 
 def learner_counted(patch: pytest.MonkeyPatch) -> None:

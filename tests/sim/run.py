@@ -14,7 +14,7 @@ from coordsvc.base import limits
 from coordsvc.base.ids import Index, NodeId
 from coordsvc.base.vocabulary import ops
 from coordsvc.raft.node import RaftSettings
-from coordsvc.replica import applying
+from coordsvc.replica import checkpoints
 from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.replica import ReplicaSettings
 from coordsvc.state.machine import StateMachine
@@ -211,7 +211,7 @@ class Run:
             mock.patch.object(limits, "PASSED_ON_BYTES_MAX", chunk // 8),
             mock.patch.object(limits, "HISTORY_EVENTS_MAX", events),
             mock.patch.object(limits, "EPHEMERALS_AT_ONCE_MAX", 1 + events // 200),
-            mock.patch.object(applying, "CHECKPOINT_EVERY", CHECKPOINT_EVERY),
+            mock.patch.object(checkpoints, "CHECKPOINT_EVERY", CHECKPOINT_EVERY),
         ):
             yield
 

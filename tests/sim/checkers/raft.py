@@ -51,6 +51,7 @@ class RaftChecker:
         self._began: dict[Term, Index] = {}  # what was committed when the term's leader began
         self._logs: dict[NodeId, _Log] = {}
         self._created: dict[tuple[Index, Term], _Slot] = {}
+        self._holders: dict[Term, set[NodeId]] = {}  # who ever had an entry of the term
         self._committed: dict[Index, _Slot] = {}
         self._digests: dict[Index, tuple[bytes, NodeId]] = {}
 
@@ -85,6 +86,7 @@ class RaftChecker:
             term = entry[0]
             slot = _Slot(term, before, _content_of(entry))
             self._check_matching(node, index, slot)
+            self._holders.setdefault(term, set()).add(node)
             log.slots[index] = slot
             log.last = index
             before = term
@@ -150,6 +152,15 @@ class RaftChecker:
             right = known is not None and known.term == snapshot_term
             _demand(right, f"{node} came back with a snapshot nobody else knows")
         self.appended(node, log.last + 1, entries)
+
+    def lost_term(self, node: NodeId, term: Term) -> None:
+        """A replica crashed before `term` was on its disk.
+
+        A sole voter leads it again then. Entries that nobody else has had or applied never were.
+        """
+        applied = any(slot.term == term for slot in self._committed.values())
+        if self._holders.get(term) == {node} and not applied:
+            self._created = {at: slot for at, slot in self._created.items() if slot.term != term}
 
     def _log(self, node: NodeId) -> _Log:
         return self._logs.setdefault(node, _Log())

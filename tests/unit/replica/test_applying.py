@@ -85,7 +85,7 @@ class Busy:
 
 @pytest.mark.parametrize("sign", [1, -1], ids=["done", "undone"])
 def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, monkeypatch, sign):
-    monkeypatch.setattr(module, "CHECKPOINT_EVERY", 4)
+    monkeypatch.setattr("coordsvc.replica.checkpoints.CHECKPOINT_EVERY", 4)
     much = sign * (module.CHANGES_PER_TURN_MAX + 1)
     machine = Busy(1, much, 0, much, 1, 2, 2, 0, 1)
     applying = Applying(Log(9), told, checkpoints)
@@ -98,7 +98,7 @@ def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, mo
 
 
 def test_the_digest_is_noted_at_each_checkpoint(told, checkpoints, monkeypatch):
-    monkeypatch.setattr(module, "CHECKPOINT_EVERY", 4)
+    monkeypatch.setattr("coordsvc.replica.checkpoints.CHECKPOINT_EVERY", 4)
     machine, other = StateMachine(), StateMachine()
     applying = Applying(Log(10), told, checkpoints)
     for commit in (3, 5, 10):

@@ -25,7 +25,8 @@ def test_only_the_latest_checkpoints_are_kept():
 @given(st.dictionaries(st.sampled_from("abcdef"), st.integers(1, 3)), st.integers(1, 5))
 def test_what_is_agreed_more_than_half_of_the_voters_say(digests, size):
     voters = tuple("abcde"[:size])
-    comparison = Comparison(1, "a", 1)
+    comparison = Comparison(1)
+    comparison.digests["a"] = 1
     assert (comparison.index, comparison.digests) == (1, {"a": 1})
     comparison.digests = digests
     agreed = comparison.agreed(voters)

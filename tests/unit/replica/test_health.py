@@ -5,7 +5,7 @@ import pytest
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
 from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
-from coordsvc.replica.health import COMPARE_MS
+from coordsvc.replica.comparing import COMPARE_MS, WITNESS_PATIENCE_MS
 from coordsvc.replica.snapshots import TRIM_EVERY
 
 RESERVE = 64 * 2**20
@@ -87,6 +87,10 @@ def differing(cluster):
     return [name for name in cluster.members if cluster[name].health.differs]
 
 
+def chunks(cluster):
+    return [m for _, _, m in cluster.sent if isinstance(m, messages.SnapshotChunk)]
+
+
 def digests_of(cluster):
     return {each.replica.machine.digest for each in cluster.up()}
 
@@ -97,20 +101,32 @@ def test_equal_states_are_compared_and_nothing_comes_of_it(cluster):
     cluster.sent.clear()
     compared(cluster)
     replies = [m for _, _, m in cluster.sent if isinstance(m, messages.DigestReply)]
-    assert {reply.index for reply in replies} == {CHECKPOINT_EVERY}
-    assert len(replies) == 2
+    assert {reply.index for reply in replies} == {CHECKPOINT_EVERY, cluster["a"].applied}
+    assert len(replies) == 4
     assert all(reply.digest for reply in replies)
     assert differing(cluster) == []
-    assert not any(cluster[name].health.disputed for name in "abc")
+    assert not any(cluster[name].health.comparing.disputed for name in "abc")
     assert not client.closed
 
 
-def test_without_a_new_checkpoint_nobody_is_asked_again(cluster):
-    fill(cluster, cluster.client(cluster.leader), CHECKPOINT_EVERY)
-    compared(cluster)
+def test_a_difference_is_found_although_little_is_written(cluster):
+    victim = cluster.followers[0]
+    corrupt(cluster, victim)
+    cluster.client(cluster.leader).put("/one")
+    watch_for(cluster, lambda: differing(cluster) == [victim], patience_ms=COMPARE_MS + 200)
+
+
+def test_a_digest_is_told_when_its_index_is_reached_be_it_amid_a_batch(cluster):
+    leader, client = cluster.leader, cluster.client(cluster.leader)
+    index = cluster[leader].applied + 3
+    for name in cluster.followers:
+        cluster[name].receive(leader, messages.DigestQuery(index), cluster.now)
     cluster.sent.clear()
-    compared(cluster)
-    assert not [m for _, _, m in cluster.sent if isinstance(m, messages.DigestQuery)]
+    fill(cluster, client, 10)
+    one, other = [m for _, _, m in cluster.sent if isinstance(m, messages.DigestReply)]
+    assert one == other
+    assert one.index == index
+    assert one.digest not in {0, cluster[leader].machine.digest}
 
 
 @pytest.mark.parametrize("through_log", [False, True])
@@ -264,7 +280,7 @@ def test_a_leader_that_differs_neither_takes_nor_sends_snapshots(make_cluster):
     cluster.rejoin(follower)
     cluster.settle()
     assert replica.snapshots.compaction.last == taken
-    assert not [m for _, _, m in cluster.sent if isinstance(m, messages.SnapshotChunk)]
+    assert not chunks(cluster)
 
 
 def test_what_was_noted_of_a_wrong_state_is_forgotten_with_it(cluster):
@@ -285,13 +301,13 @@ def test_two_members_that_differ_can_only_be_told_of(make_cluster):
     compared(cluster)
     cluster.advance(COMPARE_MS)
     assert differing(cluster) == []
-    assert cluster[leader].health.disputed
+    assert cluster[leader].health.comparing.disputed
     assert not client.closed
     follower = cluster.followers[0]
     cluster[leader].hand_over(cluster.now)
     cluster.advance(COMPARE_MS + 500)
     assert cluster.leader == follower
-    assert not cluster[leader].health.disputed, "that is for the leader to say"
+    assert not cluster[leader].health.comparing.disputed, "that is for the leader to say"
 
 
 def test_a_leader_that_may_be_wrong_spreads_its_state_to_nobody(make_cluster):
@@ -304,14 +320,17 @@ def test_a_leader_that_may_be_wrong_spreads_its_state_to_nobody(make_cluster):
     fill(cluster, client, CHECKPOINT_EVERY)
     compared(cluster)
     cluster.advance(COMPARE_MS)
-    assert cluster[leader].health.disputed
+    assert cluster[leader].health.comparing.disputed
     cluster.sent.clear()
     cluster.rejoin(late)
     cluster.advance(COMPARE_MS)
-    assert not [m for _, _, m in cluster.sent if isinstance(m, messages.SnapshotChunk)]
+    assert not chunks(cluster)
     cluster[leader].hand_over(cluster.now, right)
+    compared(cluster)
+    assert cluster[right].health.comparing.disputed, "it cannot know either"
+    cluster.isolate(leader)  # the operator has decided
     watch_for(cluster, lambda: cluster[late].applied == cluster[right].applied)
-    fill(cluster, cluster.client(right), CHECKPOINT_EVERY)
+    cluster.rejoin(leader)
     watch_for(cluster, lambda: differing(cluster) == [leader])
     watch_for(cluster, lambda: not differing(cluster))
     assert cluster[late].machine.digest == cluster[right].machine.digest
@@ -363,3 +382,92 @@ def test_a_replica_waits_with_its_request_until_its_own_snapshot_is_written(clus
     replica.snapshots.compaction.failed(cluster.now)
     cluster.advance(COMPARE_MS)
     assert [m for _, _, m in cluster.sent if isinstance(m, messages.RebuildRequest)]
+
+
+# Witnesses of a snapshot.
+
+
+def leave_behind(cluster, *, wrong=None):
+    """Have the first follower need a snapshot that no comparison has covered; return its name."""
+    late, client = cluster.followers[0], cluster.client(cluster.leader)
+    cluster.isolate(late)
+    cluster.sent.clear()
+    watch_for(cluster, lambda: any(isinstance(m, messages.DigestReply) for *_, m in cluster.sent))
+    cluster.settle()
+    if wrong:
+        corrupt(cluster, wrong)
+    fill(cluster, client, 100)
+    assert cluster[cluster.leader].raft.first_index > cluster[late].raft.last_index + 1
+    cluster.sent.clear()
+    return late
+
+
+def silence(cluster, name, monkeypatch):
+    """Have a member know no digest, as an older program between its checkpoints."""
+    monkeypatch.setattr(cluster[name].health, "differs", True)
+    monkeypatch.setattr(cluster[name].health, "_mend_at", 2**60)
+
+
+def test_a_snapshot_that_a_witness_contradicts_does_not_leave(make_cluster, monkeypatch):
+    cluster = make_cluster(entries=50)
+    witness = cluster.followers[1]
+    cluster.rejoin(leave_behind(cluster, wrong=cluster.leader))
+    cluster.advance(3 * WITNESS_PATIENCE_MS)
+    assert not chunks(cluster)
+    silence(cluster, witness, monkeypatch)
+    cluster.advance(3 * WITNESS_PATIENCE_MS)
+    assert not chunks(cluster), "who is there and says nothing has taken nothing back"
+
+
+@pytest.mark.parametrize("leader_is_wrong", [True, False])
+def test_among_five_the_late_one_gets_the_state_of_the_majority(make_cluster, leader_is_wrong):
+    cluster = make_cluster("abcde", entries=50)
+    wrong, sound = cluster.leader if leader_is_wrong else cluster.followers[1], cluster.followers[2]
+    late = leave_behind(cluster, wrong=wrong)
+    cluster.rejoin(late)
+    watch_for(cluster, lambda: cluster[late].applied == cluster[sound].applied)
+    assert cluster[late].machine.digest == cluster[sound].machine.digest
+
+
+@pytest.mark.parametrize("witness_is_gone", [False, True])
+def test_a_snapshot_waits_neither_for_a_timer_nor_for_who_is_gone(make_cluster, witness_is_gone):
+    cluster = make_cluster(entries=50)
+    witness = cluster.followers[1]
+    cluster.rejoin(leave_behind(cluster))
+    if witness_is_gone:
+        cluster.isolate(witness)
+    cluster.settle()
+    assert chunks(cluster)
+
+
+def test_a_witness_that_hangs_is_soon_done_without(make_cluster):
+    cluster = make_cluster(entries=50)
+    leader, witness = cluster.leader, cluster.followers[1]
+    cluster.rejoin(leave_behind(cluster))
+    cluster.hold(witness, leader)
+    watch_for(cluster, lambda: chunks(cluster), patience_ms=COMPARE_MS + 200)
+
+
+def test_a_witness_that_knows_no_digest_is_waited_for_but_not_for_ever(make_cluster, monkeypatch):
+    cluster = make_cluster(entries=50)
+    witness = cluster.followers[1]
+    cluster.rejoin(leave_behind(cluster))
+    silence(cluster, witness, monkeypatch)
+    cluster.advance(WITNESS_PATIENCE_MS - 200)
+    assert not chunks(cluster)
+    cluster.advance(400)
+    assert chunks(cluster)
+
+
+def test_a_leader_that_is_rebuilt_sends_the_snapshot_that_it_had_to_refuse(
+    make_cluster, monkeypatch
+):
+    cluster = make_cluster(entries=50)
+    leader = cluster.leader
+    cluster.rejoin(leave_behind(cluster))
+    silence(cluster, leader, monkeypatch)
+    cluster.advance(500)
+    assert not chunks(cluster)
+    cluster[leader].health.rebuilt(cluster[leader].applied)
+    cluster.advance(500)
+    assert chunks(cluster)

@@ -108,6 +108,8 @@ def test_a_whole_transfer(traffic, raft, effects):
     traffic.send_to("b", 0, effects)
     assert effects.read_snapshot == [ReadSnapshot("b", 0, 0)]
     traffic.piece(effects.read_snapshot[0], META, total=6, data=b"abc", now=0, effects=effects)
+    assert (effects.send, traffic.unvouched_index) == ([], 50)
+    assert traffic.release(0, 0, effects) == ["b"]
     assert effects.send == [("b", SnapshotChunk(4, META, 0, 6, b"abc"))]
     traffic.on_ack("b", SnapshotAck(50, 3), 1, effects)
     assert effects.read_snapshot[1:] == [ReadSnapshot("b", 50, 3)]
@@ -144,10 +146,9 @@ def test_a_snapshot_will_do_if_the_entries_in_memory_go_on_behind_it(
 
 
 def test_nothing_is_sent_while_nobody_knows_whose_state_is_right(traffic, effects):
+    traffic.send_to("b", 0, Effects())
     traffic.held = True
-    traffic.send_to("b", 0, effects)
-    assert effects.read_snapshot == []
-    traffic.piece(ReadSnapshot("b", 0, 0), META, total=6, data=b"abc", now=0, effects=effects)
+    traffic.piece(ReadSnapshot("b", 50, 0), META, total=6, data=b"abc", now=0, effects=effects)
     assert effects.send == [], "it was being read when they turned out to differ"
     traffic.on_ack("b", SnapshotAck(50, 3), 1, effects)
     assert effects.read_snapshot == []

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import pytest
 
 from coordsvc.raft.messages import COMMAND, Entry
@@ -174,3 +176,17 @@ def test_a_restart_with_a_foreign_snapshot() -> None:
     checker = settled()
     with pytest.raises(WrongResult, match="snapshot nobody else knows"):
         checker.restarted("n1", snapshot_index=2, snapshot_term=5, entries=[])
+
+
+@pytest.mark.parametrize("seen", ["", "copied", "applied"])
+def test_entries_of_a_lost_term_are_forgotten_only_if_nobody_has_seen_them(seen: str) -> None:
+    checker = RaftChecker()
+    checker.appended("n1", 1, [entry(1, b"a")])
+    if seen == "copied":
+        checker.appended("n2", 1, [entry(1, b"a")])
+    if seen == "applied":
+        checker.applied("n1", 1, entry(1, b"a"))
+    checker.lost_term("n1", 1)
+    checker.restarted("n1", snapshot_index=0, snapshot_term=0, entries=[])
+    with pytest.raises(WrongResult, match="log matching") if seen else nullcontext():
+        checker.appended("n1", 1, [entry(1, b"b")])
