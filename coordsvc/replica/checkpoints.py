@@ -55,11 +55,13 @@ class Checkpoints:
 class Comparison:
     """The digests that members have told of for one checkpoint."""
 
-    __slots__ = ("digests", "index", "told")
+    __slots__ = ("answered", "digests", "index", "told")
 
     def __init__(self, index: Index) -> None:
         self.index = index
         self.digests: dict[NodeId, int] = {}
+        self.answered: dict[NodeId, None] = {}
+        """Who has answered, be it that it knows none."""
         self.told: dict[NodeId, None] = {}
         """Who has been told already that it differs."""
 
@@ -67,8 +69,3 @@ class Comparison:
         """Return the digest that a majority of `voters` has; 0 if there is none (yet)."""
         votes = Counter(self.digests[voter] for voter in voters if voter in self.digests)
         return next((digest for digest, n in votes.items() if 2 * n > len(voters)), 0)
-
-    @property
-    def contradictory(self) -> bool:
-        """Whether any two have told of different digests."""
-        return len(Counter(self.digests.values())) > 1

@@ -98,7 +98,8 @@ class Health:
                 self.checkpoints.want(message.index, self._host.machine)
                 self._answer(peer, message.index, effects)
             case messages.DigestReply():
-                self.comparing.on_reply(peer, message, now, effects)
+                self.comparing.on_reply(peer, message)
+                self.compare(now, effects)
             case messages.Rebuild():
                 self._on_rebuild(peer, message, now)
             case messages.RebuildRequest():
@@ -119,8 +120,8 @@ class Health:
     def link_made(self, peer: NodeId, effects: Effects) -> None:
         """A connection stands: what the peer said on an older one is said again if it holds."""
         self.link_lost(peer)
-        self.comparing.linked[peer] = None
         effects.send.append((peer, self.upgrade.ours))
+        self.comparing.link_made(peer, effects)
         if self.room.alarm:
             effects.send.append((peer, messages.DiskAlarm(True)))
 
@@ -128,7 +129,7 @@ class Health:
         """Nobody is held up by a member that cannot say that it has room again."""
         self.room.told(peer, full=False)
         self.upgrade.link_lost(peer)
-        self.comparing.linked.pop(peer, None)
+        self.comparing.link_lost(peer)
 
     # Comparing.
 

@@ -437,7 +437,7 @@ class Replica:
             self.leader_changes += 1
             self._leader_known_at = now
         self._proposals.clear()
-        self.health.comparing.forget()
+        self.health.comparing.break_off()
         if leader == self.node:
             self._due.lead(self.machine, now)
             self.health.upgrade.lead()

@@ -19,6 +19,7 @@ from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
+from coordsvc.replica.comparing import UNVOUCHED
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Recovered, Replica, ReplicaSettings
@@ -83,8 +84,8 @@ def info_of(name: NodeId, number: int = 0, *, joins: bool = False) -> MemberInfo
 class SimLogger:
     """A Logger that writes into the trace of the run."""
 
-    def __init__(self, world: World, source: str, warned: set[str] | None = None) -> None:
-        self._warned = set() if warned is None else warned
+    def __init__(self, world: World, source: str, unvouched: set[object] | None = None) -> None:
+        self._unvouched = set() if unvouched is None else unvouched
         self._world = world
         self._source = source
 
@@ -97,8 +98,9 @@ class SimLogger:
         self._world.trace(self._source, f"{event} {what}")
 
     def warning(self, event: str, **fields: object) -> None:
-        """Trace it, and note that it was said."""
-        self._warned.add(event)
+        """Trace it, and note who is sent a snapshot without a witness."""
+        if event == UNVOUCHED:
+            self._unvouched.add(fields["member"])
         self.info(event, **fields)
 
     error = info
@@ -138,7 +140,7 @@ class SimServer:
         self._timer_at: Millis = 0
         self.process = Process(world, self.name)
         machine.boots += 1
-        self.log = SimLogger(world, self.name, observer.warned.setdefault(self.name, set()))
+        self.log = SimLogger(world, self.name, observer.unvouched.setdefault(self.name, set()))
         if machine.condemned:
             raise CorruptData("the operator has condemned it")
         machine.look_for_damage()

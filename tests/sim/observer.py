@@ -12,7 +12,6 @@ from coordsvc.raft.messages import Entry, SnapshotMeta
 from coordsvc.raft.node import Role
 from coordsvc.replica.applying import Apply, Skip
 from coordsvc.replica.codec import decode_entries
-from coordsvc.replica.comparing import UNVOUCHED
 from coordsvc.replica.effects import Effects, Write
 from coordsvc.replica.replica import Recovered, Replica
 from coordsvc.state.arguments import MalformedCommand
@@ -79,8 +78,8 @@ class Observer:
         self.wrong_spread = False
         """Whether one with a wrong state led and had no witness, and others took that over. Then
         nobody can tell any more who is right."""
-        self.warned: dict[NodeId, set[str]] = {}
-        """What each has warned of in its log."""
+        self.unvouched: dict[NodeId, set[object]] = {}
+        """To whom each has sent a snapshot, not installed yet, warning that it had no witness."""
         self.rebuilt = 0
         """How often a wrong state was found and replaced."""
 
@@ -155,13 +154,14 @@ class Observer:
         self.snapshots_installed += 1
         digest = replica.machine.digest.to_bytes(8, "big")
         if _is_planted(replica.machine) or self.raft.differs(meta.index, digest):
-            if not (self.wrong_spread or (self.wrong and UNVOUCHED in self.warned[sender])):
+            if not (self.wrong_spread or (self.wrong and node in self.unvouched[sender])):
                 raise WrongResult(f"{sender} sent a wrong state to {node} as if it were compared")
             self.wrong[node] = None
             self.wrong_spread = True
         elif node in self.wrong:
             del self.wrong[node]
             self.rebuilt += 1
+        self.unvouched[sender].discard(node)
         self.raft.restored(node, meta.index, meta.term)
 
     def observe(self, node: NodeId, replica: Replica) -> None:

@@ -36,6 +36,12 @@ class Servers(Protocol):
     def condemn(self, node: NodeId) -> None:
         """Stop a server; it does not start before its disk is empty."""
 
+    def crash(self, node: NodeId, *, machine: bool) -> None:
+        """End a server."""
+
+    def restart(self, node: NodeId) -> None:
+        """Start it again."""
+
     def start_anew(self, node: NodeId) -> None:
         """Start a server on its empty disk."""
 
@@ -51,6 +57,8 @@ class Operator:
         self._is_anew = False
         """Whether it has one, and waits to be taken in."""
         self._disputed = False
+        self._sentenced = False
+        """Whether a dispute was decided: a leader that remembers it is restarted."""
         self.rebuilt = 0
         """How many servers were rebuilt."""
 
@@ -92,6 +100,10 @@ class Operator:
             servers.world.trace("operator", f"{wrong[0]} is wrong and is to be rebuilt")
             self.expect(wrong[0])
             servers.condemn(wrong[0])
+            self._sentenced = True
+        elif disputed and self._sentenced and leader is not None:
+            servers.crash(leader, machine=False)
+            servers.restart(leader)
         self._disputed = disputed
         servers.world.after(DISPUTE, self.watch_disputes)
 

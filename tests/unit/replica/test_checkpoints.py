@@ -26,11 +26,8 @@ def test_only_the_latest_checkpoints_are_kept():
 def test_what_is_agreed_more_than_half_of_the_voters_say(digests, size):
     voters = tuple("abcde"[:size])
     comparison = Comparison(1)
-    comparison.digests["a"] = 1
-    assert (comparison.index, comparison.digests) == (1, {"a": 1})
     comparison.digests = digests
     agreed = comparison.agreed(voters)
     sayings = [digests.get(voter) for voter in voters]
     majorities = [d for d in (1, 2, 3) if sayings.count(d) > size / 2]
     assert [agreed] == (majorities or [0])
-    assert comparison.contradictory == (len(set(digests.values())) > 1)

@@ -5,8 +5,17 @@ import pytest
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
 from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
-from coordsvc.replica.comparing import COMPARE_MS, WITNESS_PATIENCE_MS
+from coordsvc.replica.comparing import COMPARE_MS
 from coordsvc.replica.snapshots import TRIM_EVERY
+from tests.unit.replica.divergence import (
+    chunks,
+    compared,
+    corrupt,
+    differing,
+    digests_of,
+    fill,
+    watch_for,
+)
 
 RESERVE = 64 * 2**20
 
@@ -61,40 +70,6 @@ def alarms(cluster):
 # Digests.
 
 
-def fill(cluster, client, count):
-    """Have so many writes applied everywhere."""
-    for number in range(count):
-        client.put(f"/{number % 7}", b"%d" % number)
-        if number % 64 == 63:
-            cluster.settle()
-    cluster.settle()
-    cluster.advance(300)
-
-
-def compared(cluster):
-    """Let enough time pass for a comparison."""
-    cluster.advance(2 * COMPARE_MS + 200)
-
-
-def corrupt(cluster, name):
-    """Change the digest of a member behind its back, as an entry applied otherwise would."""
-    machine = cluster[name].machine
-    wrong = type(machine._digest)(machine.digest ^ 1)
-    machine._digest = machine._short_ways.digest = wrong
-
-
-def differing(cluster):
-    return [name for name in cluster.members if cluster[name].health.differs]
-
-
-def chunks(cluster):
-    return [m for _, _, m in cluster.sent if isinstance(m, messages.SnapshotChunk)]
-
-
-def digests_of(cluster):
-    return {each.replica.machine.digest for each in cluster.up()}
-
-
 def test_equal_states_are_compared_and_nothing_comes_of_it(cluster):
     client = cluster.client(cluster.leader)
     fill(cluster, client, CHECKPOINT_EVERY + 10)
@@ -102,7 +77,7 @@ def test_equal_states_are_compared_and_nothing_comes_of_it(cluster):
     compared(cluster)
     replies = [m for _, _, m in cluster.sent if isinstance(m, messages.DigestReply)]
     assert {reply.index for reply in replies} == {CHECKPOINT_EVERY, cluster["a"].applied}
-    assert len(replies) == 4
+    assert len(replies) == 6
     assert all(reply.digest for reply in replies)
     assert differing(cluster) == []
     assert not any(cluster[name].health.comparing.disputed for name in "abc")
@@ -180,20 +155,6 @@ def test_it_is_rebuilt_although_much_is_written_during_each_snapshot(cluster, mo
         compared(cluster)
     assert (differing(cluster), begun) == ([], [])
     assert len(digests_of(cluster)) == 1
-
-
-def watch_for(cluster, what, patience_ms=20_000):
-    """Let time pass in small steps until `what` is so."""
-    end = cluster.now + patience_ms
-    while not what():
-        assert cluster.now < end, "it never came to that"
-        cluster.now += 1
-        for member in cluster.up():
-            if member.replica.deadline() <= cluster.now:
-                member.replica.wake(cluster.now)
-        for member in cluster.up():
-            member.turn()
-        cluster.deliver()
 
 
 def test_a_replica_that_differs_applies_nothing_reads_nothing_and_spins_not(cluster):
@@ -329,6 +290,9 @@ def test_a_leader_that_may_be_wrong_spreads_its_state_to_nobody(make_cluster):
     compared(cluster)
     assert cluster[right].health.comparing.disputed, "it cannot know either"
     cluster.isolate(leader)  # the operator has decided
+    cluster.stop(right)
+    cluster.start(right)
+    cluster.isolate(leader)
     watch_for(cluster, lambda: cluster[late].applied == cluster[right].applied)
     cluster.rejoin(leader)
     watch_for(cluster, lambda: differing(cluster) == [leader])
@@ -382,92 +346,3 @@ def test_a_replica_waits_with_its_request_until_its_own_snapshot_is_written(clus
     replica.snapshots.compaction.failed(cluster.now)
     cluster.advance(COMPARE_MS)
     assert [m for _, _, m in cluster.sent if isinstance(m, messages.RebuildRequest)]
-
-
-# Witnesses of a snapshot.
-
-
-def leave_behind(cluster, *, wrong=None):
-    """Have the first follower need a snapshot that no comparison has covered; return its name."""
-    late, client = cluster.followers[0], cluster.client(cluster.leader)
-    cluster.isolate(late)
-    cluster.sent.clear()
-    watch_for(cluster, lambda: any(isinstance(m, messages.DigestReply) for *_, m in cluster.sent))
-    cluster.settle()
-    if wrong:
-        corrupt(cluster, wrong)
-    fill(cluster, client, 100)
-    assert cluster[cluster.leader].raft.first_index > cluster[late].raft.last_index + 1
-    cluster.sent.clear()
-    return late
-
-
-def silence(cluster, name, monkeypatch):
-    """Have a member know no digest, as an older program between its checkpoints."""
-    monkeypatch.setattr(cluster[name].health, "differs", True)
-    monkeypatch.setattr(cluster[name].health, "_mend_at", 2**60)
-
-
-def test_a_snapshot_that_a_witness_contradicts_does_not_leave(make_cluster, monkeypatch):
-    cluster = make_cluster(entries=50)
-    witness = cluster.followers[1]
-    cluster.rejoin(leave_behind(cluster, wrong=cluster.leader))
-    cluster.advance(3 * WITNESS_PATIENCE_MS)
-    assert not chunks(cluster)
-    silence(cluster, witness, monkeypatch)
-    cluster.advance(3 * WITNESS_PATIENCE_MS)
-    assert not chunks(cluster), "who is there and says nothing has taken nothing back"
-
-
-@pytest.mark.parametrize("leader_is_wrong", [True, False])
-def test_among_five_the_late_one_gets_the_state_of_the_majority(make_cluster, leader_is_wrong):
-    cluster = make_cluster("abcde", entries=50)
-    wrong, sound = cluster.leader if leader_is_wrong else cluster.followers[1], cluster.followers[2]
-    late = leave_behind(cluster, wrong=wrong)
-    cluster.rejoin(late)
-    watch_for(cluster, lambda: cluster[late].applied == cluster[sound].applied)
-    assert cluster[late].machine.digest == cluster[sound].machine.digest
-
-
-@pytest.mark.parametrize("witness_is_gone", [False, True])
-def test_a_snapshot_waits_neither_for_a_timer_nor_for_who_is_gone(make_cluster, witness_is_gone):
-    cluster = make_cluster(entries=50)
-    witness = cluster.followers[1]
-    cluster.rejoin(leave_behind(cluster))
-    if witness_is_gone:
-        cluster.isolate(witness)
-    cluster.settle()
-    assert chunks(cluster)
-
-
-def test_a_witness_that_hangs_is_soon_done_without(make_cluster):
-    cluster = make_cluster(entries=50)
-    leader, witness = cluster.leader, cluster.followers[1]
-    cluster.rejoin(leave_behind(cluster))
-    cluster.hold(witness, leader)
-    watch_for(cluster, lambda: chunks(cluster), patience_ms=COMPARE_MS + 200)
-
-
-def test_a_witness_that_knows_no_digest_is_waited_for_but_not_for_ever(make_cluster, monkeypatch):
-    cluster = make_cluster(entries=50)
-    witness = cluster.followers[1]
-    cluster.rejoin(leave_behind(cluster))
-    silence(cluster, witness, monkeypatch)
-    cluster.advance(WITNESS_PATIENCE_MS - 200)
-    assert not chunks(cluster)
-    cluster.advance(400)
-    assert chunks(cluster)
-
-
-def test_a_leader_that_is_rebuilt_sends_the_snapshot_that_it_had_to_refuse(
-    make_cluster, monkeypatch
-):
-    cluster = make_cluster(entries=50)
-    leader = cluster.leader
-    cluster.rejoin(leave_behind(cluster))
-    silence(cluster, leader, monkeypatch)
-    cluster.advance(500)
-    assert not chunks(cluster)
-    cluster[leader].health.rebuilt(cluster[leader].applied)
-    cluster.advance(500)
-    assert chunks(cluster)
