@@ -128,8 +128,21 @@ class SimClient:
         within = self.settings.answer_within_ms
         deadline = self.clock.now_ms() + within if within else NEVER
         heard = self._teller(op, args, done, consistency)
+
+        def mutated(code: int, revision: int, value: object) -> None:
+            # The refusal was lost on its way, and a later request had room. It must have no effect.
+            was_refused = (
+                self.conversation.session,
+                request.serial,
+            ) in self.observer.refused_for_room
+            heard(
+                codes.DISK_FULL if code == codes.SUPERSEDED and was_refused else code,
+                revision,
+                value,
+            )
+
         if op in ops.MUTATIONS:
-            requests.mutate(op, args, heard, deadline=deadline)
+            request = requests.mutate(op, args, mutated, deadline=deadline)
         else:
             requests.read(op, args, heard, consistency=consistency, deadline=deadline)
 

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
+import msgpack
+
 from coordsvc.base.ids import Millis
+from coordsvc.base.vocabulary import codes
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
 from tests.sim.network import Stream
+from tests.sim.observer import Observer
 from tests.sim.world import MS, Process
 
 TOLD_PER_TURN: Final = 2
@@ -24,6 +28,7 @@ class Owner(Protocol):
     """Whose clients they are."""
 
     process: Process
+    observer: Observer
 
     @property
     def settings(self) -> Settings:
@@ -99,7 +104,10 @@ class ClientStream:
 
     def flush(self) -> None:
         """Send what has gathered; tell the conversation whether the client keeps up."""
-        self._stream.write(self._conversation.data_to_send())
+        data = self._conversation.data_to_send()
+        if b"little room" in data:
+            self._note_refusals(data)
+        self._stream.write(data)
         if self._conversation.closed:
             self._stream.close()
             return
@@ -107,6 +115,14 @@ class ClientStream:
             self._congested = True
             self._conversation.congested(True)
             self._poll()
+
+    def _note_refusals(self, frames: bytes) -> None:
+        while frames:
+            end = 4 + int.from_bytes(frames[:4])
+            for serial, code, *_ in msgpack.unpackb(frames[4:end]):
+                if code == codes.DISK_FULL:
+                    self._owner.observer.refused_for_room.add((self._conversation.session, serial))
+            frames = frames[end:]
 
     def _is_behind(self) -> bool:
         return self._stream.unsent_bytes() > self._owner.settings.outbox_bytes_max

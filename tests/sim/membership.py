@@ -172,12 +172,21 @@ class Memberships:
         if membership is None or not self._is_steady(membership):
             self._servers.world.after(LOOK, self.settle)
             return
-        members = [*membership.voters, *membership.learners]
-        for name in list(self._servers.nodes):
-            if name not in members:
-                self._servers.retire(name)
+        self._retire_others(membership)
         self.settled = True
-        self._servers.world.trace("members", f"settled: {' '.join(members)}")
+        self._servers.world.trace("members", f"settled: {' '.join(self._servers.nodes)}")
+
+    def watch_removals(self) -> None:
+        """From now on switch off who is removed: a change of unknown outcome may come late."""
+        membership = self._decided()
+        if membership is not None and self.asked:
+            self._retire_others(membership)
+        self._servers.world.after(LOOK, self.watch_removals)
+
+    def _retire_others(self, membership: Membership) -> None:
+        for name in list(self._servers.nodes):
+            if name not in (*membership.voters, *membership.learners):
+                self._servers.retire(name)
 
     def _decided(self) -> Membership | None:
         """Return the leader's membership if it is decided and no change is under way."""

@@ -80,6 +80,8 @@ class Observer:
         nobody can tell any more who is right."""
         self.unvouched: dict[NodeId, set[object]] = {}
         """To whom each has sent a snapshot, not installed yet, warning that it had no witness."""
+        self.refused_for_room: set[tuple[int, int]] = set()
+        """Session and serial of each mutation that a server has answered with DISK_FULL."""
         self.rebuilt = 0
         """How often a wrong state was found and replaced."""
 

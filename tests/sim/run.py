@@ -241,7 +241,6 @@ class Run:
     def _settle_members(self) -> None:
         """Let what was begun with the members come to its end."""
         memberships = self.cluster.memberships
-        memberships.settled = False
         memberships.settle()
         self.world.run_until(
             lambda: memberships.settled, within=SETTLED_WITHIN, what="steady membership"
@@ -259,7 +258,7 @@ class Run:
         for workload in self.workloads:
             workload.conclude(reader)
         self._wait_for_quiet("answer to the last reads")
-        self._settle_members()  # a change of unknown outcome may have arrived only now
+        cluster.memberships.watch_removals()
         cluster.operator.watch_disputes()
         if cluster.observer.wrong:
             self._write_until_compared(reader)
