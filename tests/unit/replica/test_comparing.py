@@ -1,11 +1,16 @@
 """The witnesses of a snapshot."""
 
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import pytest
 
+from coordsvc.raft.messages import Membership
 from coordsvc.replica import messages
-from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
-from coordsvc.replica.comparing import COMPARE_MS, GRACE_MS, WITNESS_PATIENCE_MS
+from coordsvc.replica.checkpoints import CHECKPOINT_EVERY, Checkpoints
+from coordsvc.replica.comparing import COMPARE_MS, GRACE_MS, WITNESS_PATIENCE_MS, Comparing
 from coordsvc.replica.dissent import DISSENT_MS
+from coordsvc.replica.effects import Effects
 from tests.unit.replica.divergence import (
     chunks,
     compared,
@@ -171,3 +176,52 @@ def test_a_leader_that_is_rebuilt_sends_the_snapshot_that_it_had_to_refuse(
     cluster[leader].health.rebuilt(cluster[leader].applied)
     cluster.advance(500)
     assert chunks(cluster)
+
+
+def test_a_leader_that_is_outvoted_gives_up_what_it_is_sending(make_cluster):
+    cluster = make_cluster("abcde", entries=50)
+    leader = cluster[cluster.leader]
+    cluster.rejoin(leave_behind(cluster, wrong=cluster.leader))
+    watch_for(cluster, leader.snapshots.sent_to)
+    watch_for(cluster, lambda: leader.health.differs)
+    assert leader.leading
+    assert leader.snapshots.sent_to() == []
+
+
+def test_who_comes_back_is_compared_at_once(cluster):
+    victim = cluster.followers[0]
+    compared(cluster)
+    cluster.isolate(victim)
+    corrupt(cluster, victim)
+    cluster.rejoin(victim)
+    watch_for(cluster, lambda: differing(cluster) == [victim], patience_ms=100)
+
+
+@pytest.fixture
+def stand():
+    """The leader a, at index 5 of the term before its own, with a snapshot that waits."""
+    raft = Mock(commit=5, term=2, membership=Membership(("a", "b", "c")))
+    raft.peers.return_value = {"b": None}
+    raft.term_at = lambda index: 1 if index <= 5 else 2
+    host = SimpleNamespace(node="a", machine=SimpleNamespace(revision=5, digest=7))
+    snapshots = Mock(unvouched_index=5, release=Mock(return_value=[]))
+    comparing = Comparing(host, raft, Checkpoints(), snapshots, outvoted=Mock(), log=Mock())
+    return raft, snapshots, comparing
+
+
+def test_a_new_leader_asks_again_once_it_knows_how_far_the_others_can_be(stand):
+    raft, _, comparing = stand
+    effects = Effects()
+    for commit in (5, 8, 9):
+        raft.commit = commit
+        comparing.go_on(0, effects)
+    assert [query.index for _, query in effects.send] == [5, 8]
+
+
+def test_while_the_voters_change_it_takes_both_majorities(stand):
+    raft, snapshots, comparing = stand
+    raft.membership = Membership(("a",), ("a", "b", "c"))
+    comparing.go_on(0, Effects())
+    comparing.on_reply("b", messages.DigestReply(5, 8))
+    comparing.go_on(0, Effects())
+    assert snapshots.held
