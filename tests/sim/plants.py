@@ -199,7 +199,7 @@ def stale_append_truncates(patch: pytest.MonkeyPatch) -> None:
 def late_snapshot_moves_back(patch: pytest.MonkeyPatch) -> None:
     def installed(self: Replica, store: StoreChunk, found: Restored, now: int) -> None:
         meta, machine = found
-        self._replace_state(meta, machine)
+        self._replace_state(meta, machine, now)
         if self.raft.restored(meta, now):
             self._effects.writes.append(LogReset(meta.index))
         self.snapshots.stored(store, self._effects)

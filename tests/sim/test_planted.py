@@ -175,9 +175,10 @@ PLANTED: Final = (
 )
 
 LAST_FOUND_BY: Final[dict[Plant, int]] = {
-    plants.acknowledged_before_the_sync: 78,
+    plants.acknowledged_before_the_sync: 134,
     plants.vote_not_kept: 13,
-    plants.read_before_the_term_has_committed: 15,
+    plants.read_before_the_term_has_committed: 38,
+    plants.token_used_again: 40,
     plants.lease_counted_from_the_last_copy: 60,
     plants.session_of_a_read_not_named: 85,
     plants.learner_counted: 20,
@@ -197,6 +198,8 @@ def test_a_planted_bug_is_found(planted: Planted, monkeypatch: pytest.MonkeyPatc
         result = run_seed(seed, replace(planted.tuning, detailed=True))
         assert planted.may_crash or result.exit_code != CRASHED, result.why
         if result.exit_code:
+            is_stale = result.why.splitlines()[-1].startswith(("TypeError", "AttributeError"))
+            assert not is_stale, f"the plant no longer fits the code: {result.why}"
             print(f"seed {seed}: {result.why.splitlines()[-1][:160]}")
             return
     pytest.fail(f"{planted.seeds} seeds have not found it")

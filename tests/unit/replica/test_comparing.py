@@ -15,6 +15,7 @@ from tests.unit.replica.divergence import (
     chunks,
     compared,
     corrupt,
+    differing,
     fill,
     watch_for,
 )
