@@ -42,7 +42,7 @@ class Compaction:
 
     __slots__ = (
         "_bytes", "_bytes_before", "_is_quiet", "_look_at", "_not_before", "_seen", "_settings",
-        "asked", "failures", "full_at", "last", "lost", "running",
+        "asked", "failures", "full_at", "last", "lost", "overtaken", "running",
     )  # fmt: skip
 
     def __init__(self, settings: CompactionSettings, last: Index) -> None:
@@ -63,6 +63,8 @@ class Compaction:
         self.lost = False
         """The latest snapshot is damaged: another is due, be it of the same state."""
         self.running = False
+        self.overtaken = False
+        """The one being written is to be given up: it keeps a state that has made way."""
         self.failures = 0
         """How many could not be written."""
 
@@ -110,8 +112,16 @@ class Compaction:
     def started(self) -> None:
         """A snapshot is being written."""
         self.running = True
-        self.asked = False
+        self.asked = self.overtaken = False
         self._bytes_before, self._bytes = self._bytes, 0
+
+    def overtake(self) -> None:
+        """Another replica's snapshot, a later one, is about to be loaded."""
+        self.overtaken = self.running
+
+    def given_up(self) -> None:
+        """Nothing is left of the one that was overtaken."""
+        self.running = False
 
     def installed(self, index: Index) -> None:
         """Another replica's snapshot is in place. One of our own may still be being written."""

@@ -47,7 +47,8 @@ class TakeSnapshot:
     """Write the chunks of `capture` into a snapshot file, a few per turn.
 
     When it is durable call `Replica.snapshot_taken(meta)`; if it cannot be written, call
-    `Replica.snapshots.compaction.failed(now)`.
+    `Replica.snapshots.compaction.failed(now)`. Once that says `overtaken`, remove what is written
+    and call its `given_up()`.
     """
 
     meta: SnapshotMeta
@@ -73,7 +74,8 @@ class StoreChunk:
     """Append this piece to the snapshot being received; offset 0 starts a new one.
 
     When it is written call `Replica.chunk_stored(...)`. After the last piece: verify the file,
-    make it durable, restore the state from it, and call `Replica.snapshot_installed(...)` instead.
+    make it durable, and ask `Replica.make_way(...)`, so that two trees are never in memory. If it
+    does, restore the state from the file and call `Replica.snapshot_installed(...)` instead.
     """
 
     peer: NodeId

@@ -25,6 +25,7 @@ from coordsvc.replica.effects import Effects
 from coordsvc.replica.ports import Stateful
 from coordsvc.replica.slow_log import SlowLog
 from coordsvc.replica.snapshots import SnapshotTraffic
+from coordsvc.replica.transfer import PATIENCE_MS
 from coordsvc.replica.upgrade import Upgrade
 from coordsvc.replica.writing import LogWrites
 from coordsvc.state import versions
@@ -32,6 +33,7 @@ from coordsvc.state import versions
 MEND_MS: Final = 2_000
 """How often to ask for what is to rebuild this state."""
 DIFFERS: Final = "the state of this replica differs from the others': it is being rebuilt"
+FAR_BEHIND: Final = "this replica has fallen too far behind: it is being sent a snapshot"
 
 
 class Host(Stateful, Protocol):
@@ -72,7 +74,11 @@ class Health:
         ours = messages.Versions(versions.OLDEST, versions.NEWEST)
         self.upgrade = Upgrade(node, raft, ours, log=log)
         self.differs = False
-        """Whether this state is known to be wrong: serve nobody, apply nothing."""
+        """Whether this state is known to be wrong."""
+        self.halted = False
+        """Whether nothing may be applied: the state is wrong, or has made way for a snapshot's."""
+        self.refusal = ""
+        """Why the state is not read and no client is taken in; always something while halted."""
         self.comparing = Comparing(
             host, raft, self.checkpoints, snapshots, outvoted=self._found_out, log=log
         )
@@ -84,6 +90,8 @@ class Health:
         self._log = log
         self._asked: tuple[NodeId, Index] | None = None
         self._mend_at: Millis = 0
+        self._awaited: Index = 0
+        self._awaited_until: Millis = 0
         self._slow_log = SlowLog(0)
 
     def receive(
@@ -144,6 +152,8 @@ class Health:
         if self.differs and now >= self._mend_at:
             self._mend_at = now + MEND_MS
             self._mend(now, effects)
+        if not self.halted and (now >= self._awaited_until or self._host.applied >= self._awaited):
+            self.refusal = ""
 
     def compare(self, now: Millis, effects: Effects) -> None:
         """Go on comparing, if that is this member's business."""
@@ -183,11 +193,15 @@ class Health:
             "the state of this replica differs: it stops serving until it is rebuilt",
             index=index, digest=digest, majority=majority,
         )  # fmt: skip
-        self.differs = True
+        self.condemn(now)
+
+    def condemn(self, now: Millis) -> None:
+        """Take the state for wrong, and ask for another until one has come."""
+        self.differs = self.halted = True
         self._mend_at = now
         self.comparing.forget()
         self._snapshots.stop_all(now)
-        self._desk.send_away(codes.BEHIND, DIFFERS)
+        self._turn_away()
 
     def _mend(self, now: Millis, effects: Effects) -> None:
         leader = self._raft.leader
@@ -212,11 +226,29 @@ class Health:
         else:
             compaction.ask()
 
+    # Being sent a snapshot.
+
+    def await_snapshot(self, index: Index, now: Millis) -> None:
+        """A piece of one has come: until all have, clients would wait here in vain."""
+        if index > self._raft.commit:
+            self._awaited, self._awaited_until = index, now + PATIENCE_MS
+            self._turn_away()
+
+    def halt(self) -> None:
+        """Have nobody use the state any more: it is about to make way for a snapshot's."""
+        self.halted = True
+        self._turn_away()
+
+    def _turn_away(self) -> None:
+        self.refusal = DIFFERS if self.differs else FAR_BEHIND
+        self._desk.send_away(codes.BEHIND, self.refusal)
+
     def rebuilt(self, index: Index) -> None:
         """The state was replaced by the leader's at `index`."""
         if self.differs:
             self._log.warning("the state of this replica is rebuilt", index=index)
-        self.differs = False
+        self.differs = self.halted = False
+        self.refusal = ""
         self.checkpoints.clear()
         self.comparing.forget()
 

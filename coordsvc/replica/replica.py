@@ -26,7 +26,7 @@ from coordsvc.replica.desk import Answer, Desk
 from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects, LogReset, ReadSnapshot, Restored, StoreChunk
 from coordsvc.replica.gate import Greeting
-from coordsvc.replica.health import DIFFERS, Health
+from coordsvc.replica.health import Health
 from coordsvc.replica.heirs import heir_of
 from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.members import Members, MembersAnswer
@@ -39,7 +39,6 @@ from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.telling import Telling
 from coordsvc.replica.writing import LogWrites
-from coordsvc.state.machine import StateMachine
 from coordsvc.watch.paths import Watches
 
 HOUSEKEEPING_MS = 50  # not Final: a simulated day makes it longer
@@ -184,8 +183,8 @@ class Replica:
         patient: bool = False,
     ) -> None:
         """Have `client.serve(read)` called when its consistency allows it, soon if `patient`."""
-        if self.health.differs:
-            client.read_refused(serial, codes.BEHIND, DIFFERS)
+        if self.health.refusal:
+            client.read_refused(serial, codes.BEHIND, self.health.refusal)
         elif consistency == ops.LINEARIZABLE:
             self.reads.add(client, serial, read, patient=patient)
         elif is_served_at_once(consistency, min_revision, self.applied):
@@ -213,6 +212,7 @@ class Replica:
             case messages.ReadIndexReply():
                 self._rounds.on_reply(message, now)
             case messages.SnapshotChunk():
+                self.health.await_snapshot(message.meta.index, now)
                 self.snapshots.on_chunk(peer, message, self._effects)
             case messages.SnapshotAck():
                 self.snapshots.on_ack(peer, message, now, self._effects)
@@ -258,7 +258,7 @@ class Replica:
 
     def deadline(self) -> Millis:
         """When to call wake() next, if nothing happens before."""
-        if self._applying.due <= self.decided > self.machine.revision and not self.health.differs:
+        if self._applying.due <= self.decided > self.machine.revision and not self.health.halted:
             return 0
         return min(self.raft.deadline(), self._housekeeping_at)
 
@@ -280,33 +280,37 @@ class Replica:
         self.health.compare(now, self._effects)
 
     def chunk_stored(self, store: StoreChunk) -> None:
-        """A piece of a snapshot being received is written; more of it is to come."""
+        """A piece of a snapshot being received is written, and nothing is to be loaded."""
         self.snapshots.stored(store, self._effects)
 
     def chunk_failed(self, store: StoreChunk) -> None:
-        """A piece could not be stored, or the whole did not verify: the leader starts over."""
+        """A piece could not be stored, or the whole not be loaded: the leader starts over."""
         self.snapshots.receiver.failed()
         self._log.warning("snapshot refused", peer=store.peer, index=store.meta.index)
+        if self.health.halted:
+            self.health.condemn(self.now)
+
+    def make_way(self, index: Index) -> bool:
+        """Give the state up for a snapshot that is on disk now; False if that is of no use."""
+        if index < self.applied or (index == self.applied and not self.health.differs):
+            return False
+        self.health.halt()  # clients that come back ask for the answers and events they missed
+        self.snapshots.compaction.overtake()
+        self.machine = self.machine.stand_in()
+        return True
 
     def snapshot_installed(self, store: StoreChunk, found: Restored, now: Millis) -> None:
-        """A received snapshot is complete and durable: go on from it."""
-        meta, machine = found
-        if meta.index > self.applied or (self.health.differs and meta.index == self.applied):
-            self._replace_state(meta, machine, now)
-            if self.raft.restored(meta, now):
-                self._effects.writes.append(LogReset(meta.index))
-        self.snapshots.stored(store, self._effects)
-
-    def _replace_state(self, meta: SnapshotMeta, machine: StateMachine, now: Millis) -> None:
-        self.machine = machine
+        """Go on from the snapshot for which way was made."""
+        meta, self.machine = found
         if self.leading:  # it was elected while the snapshot was on its way
-            self._due.go_on_with(machine, now)
+            self._due.go_on_with(self.machine, now)
         self.health.rebuilt(meta.index)
         self.decided = max(self.decided, meta.index)
         self.snapshots.compaction.installed(meta.index)
-        # Answers, events and grants may have been skipped: clients that come back ask for them.
-        self.desk.send_away(codes.BEHIND, "this replica had fallen too far behind")
         self._submit_again()
+        if self.raft.restored(meta, now):
+            self._effects.writes.append(LogReset(meta.index))
+        self.snapshots.stored(store, self._effects)
 
     # ------------------------------------------------------------------ the turn
 
@@ -353,7 +357,7 @@ class Replica:
         Returns whether another turn is wanted at once: what was gathering, or came behind a
         greeting, or a snapshot that is due.
         """
-        if not self.health.differs:
+        if not self.health.halted:
             machine, compaction = self.machine, self.snapshots.compaction
             if self._applying.due <= self.decided > machine.revision:
                 self._applying.apply(machine, self.decided, now)
@@ -407,7 +411,7 @@ class Replica:
         for token in ready.reads_failed:
             self._rounds.failed(token)
         for peer in ready.snapshot_to:
-            if self.health.differs:  # Raft is to ask again: it may be rebuilt while it leads
+            if self.health.halted:  # Raft is to ask again: it may be rebuilt while it leads
                 self.raft.snapshot_sent(peer, 0, ok=False, now=now)
             else:
                 self.snapshots.send_to(peer, now, self._effects)

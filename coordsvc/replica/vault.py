@@ -80,9 +80,15 @@ class Vault:
     def latest(self) -> Restored | None:
         """Return the newest good snapshot, restored; None if there is none."""
         file = self._store.latest()
-        return None if file is None else self._restored(file)
+        return None if file is None else self.load(file)
 
-    def _restored(self, file: SnapshotFile) -> Restored:
+    def load(self, file: SnapshotFile) -> Restored:
+        """Return the state in a snapshot.
+
+        Raises:
+            CorruptData: the file is damaged, or holds no state.
+
+        """
         reader = self._store.open_file(file)
         try:
             return decode_meta(file.extra), StateMachine.restore(reader.chunks())
@@ -138,8 +144,8 @@ class Vault:
         if sending is not None:
             sending.reader.close()
 
-    def store(self, chunk: StoreChunk) -> Restored | None:
-        """Append a piece; after the last one return the whole, restored.
+    def store(self, chunk: StoreChunk) -> SnapshotFile | None:
+        """Append a piece; after the last one return the file, verified and durable.
 
         Raises:
             CorruptData: the whole does not verify, or the pieces do not join.
@@ -152,10 +158,9 @@ class Vault:
         except (CorruptData, DiskFull):
             self.abandon()
             raise
-        if file is None:
-            return None
-        self._take_names(file)
-        return self._restored(file)
+        if file is not None:
+            self._take_names(file)
+        return file
 
     def _append(self, chunk: StoreChunk) -> SnapshotFile | None:
         """Append a piece; after the last one return the file."""

@@ -20,6 +20,7 @@ from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnap
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.vault import SnapshotGoneError, Vault
+from coordsvc.server.allocator import trimmer
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk import Job, LogWriter
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader, SnapshotWriter
@@ -87,6 +88,7 @@ class Driver:
         self._loop = asyncio.get_running_loop()
         self._snapshots = ThreadPoolExecutor(1, thread_name_prefix="snapshots")
         self._tasks: set[asyncio.Task[None]] = set()
+        self._taking: asyncio.Task[None] | None = None
         self.scheduled = False
         """Whether a turn comes soon."""
         self.heard = 0
@@ -242,7 +244,8 @@ class Driver:
             self.fail(error if isinstance(error, Exception) else Fatal(repr(error)))
 
     async def _take_snapshot(self, job: TakeSnapshot) -> None:
-        run = self._loop.run_in_executor
+        run, compaction = self._loop.run_in_executor, self.replica.snapshots.compaction
+        self._taking = asyncio.current_task()
         started = time.perf_counter()
         writer: SnapshotWriter | None = None
         try:
@@ -250,6 +253,11 @@ class Driver:
                 self._snapshots, lambda: self._vault.begin(job.meta, version=job.capture.version)
             )
             while (chunk := job.capture.next_chunk()) is not None:
+                if compaction.overtaken:
+                    job.capture.abandon()
+                    await run(self._snapshots, writer.abort)
+                    compaction.given_up()
+                    return
                 await run(self._snapshots, writer.write, chunk)
                 await asyncio.sleep(SNAPSHOT_PAUSE_S)
             file = await run(self._snapshots, writer.commit)
@@ -258,7 +266,7 @@ class Driver:
             if writer is not None:
                 await run(self._snapshots, writer.abort)
             self._log.warning("no room for a snapshot", reason=str(error))
-            self.replica.snapshots.compaction.failed(monotonic_ms())
+            compaction.failed(monotonic_ms())
             return
         self.counters.snapshot_taken(time.perf_counter() - started, file.size)
         self._log.info("snapshot taken", index=job.meta.index, bytes=file.size)
@@ -307,17 +315,26 @@ class Driver:
 
     async def _store_chunk(self, chunk: StoreChunk) -> None:
         try:
-            found = await self._loop.run_in_executor(self._snapshots, self._vault.store, chunk)
+            file = await self._loop.run_in_executor(self._snapshots, self._vault.store, chunk)
+            if file is not None and self.replica.make_way(file.index):
+                await self._install(chunk, file)
+            else:
+                self.replica.chunk_stored(chunk)
         except (CorruptData, DiskFull) as error:
             self._log.warning("a snapshot could not be stored", reason=str(error))
             self.replica.chunk_failed(chunk)
-        else:
-            if found is None:
-                self.replica.chunk_stored(chunk)
-            else:
-                self.replica.snapshot_installed(chunk, found, monotonic_ms())
-                self._log.info("snapshot installed", index=chunk.meta.index, peer=chunk.peer)
         self.schedule()
+
+    async def _install(self, chunk: StoreChunk, file: SnapshotFile) -> None:
+        run = self._loop.run_in_executor
+        self.schedule()  # clients were sent away
+        if self._taking is not None:
+            await asyncio.wait({self._taking})  # it holds the old tree
+        if trim := trimmer():
+            await run(self._snapshots, trim, 0)  # one thread does not get what another has freed
+        found = await run(self._snapshots, self._vault.load, file)
+        self.replica.snapshot_installed(chunk, found, monotonic_ms())
+        self._log.info("snapshot installed", index=chunk.meta.index, peer=chunk.peer)
 
     # ------------------------------------------------------------------ the end
 

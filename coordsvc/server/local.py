@@ -62,6 +62,8 @@ class Local:
             replica.disconnect(asker)
         if refusal is not None:
             raise Refused(*refusal)
+        if replica.health.halted:  # since it said yes, and before this task had its turn
+            raise Refused(codes.BEHIND, replica.health.refusal)
         return self.replica
 
     async def order(self, op: int, *arguments: Value) -> Applied:

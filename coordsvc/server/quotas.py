@@ -33,6 +33,8 @@ class QuotaWatch:
 
     def look(self) -> None:
         """Look once; tell what has changed since the last time."""
+        if self._replica.health.halted:
+            return
         exceeded = dict(quota.soft_excess(self._replica.machine.tree.nodes))
         for path, how in exceeded.items():
             if path not in self._exceeded:

@@ -45,11 +45,10 @@ _Handler: TypeAlias = Callable[["StateMachine", Turn, Command], Outcome]
 a snapshot has taken its place."""
 
 
-def _nothing() -> image.Parts:
+def _nothing(version: int, revision: Index, time_ms: Millis, digest: int) -> image.Parts:
     sessions = SessionTable()
-    return image.Parts(
-        *(versions.OLDEST, 0, 0, 0, Tree(), sessions, LockTable(sessions), Expiry(), History())
-    )
+    tables = Tree(), sessions, LockTable(sessions), Expiry(), History()
+    return image.Parts(version, revision, time_ms, digest, *tables)
 
 
 def _digest_of(version: int, value: int) -> Digest:
@@ -60,7 +59,7 @@ class StateMachine:
     """The replicated state: a pure function of the entries applied, in their order."""
 
     def __init__(self, parts: image.Parts | None = None) -> None:
-        parts = parts or _nothing()
+        parts = parts or _nothing(versions.OLDEST, 0, 0, 0)
         self.version = parts.version
         """Of the state machine: what entries mean (see state/versions.py)."""
         self.revision: Index = parts.revision
@@ -212,6 +211,12 @@ class StateMachine:
                 self.history,
             )
         )
+
+    def stand_in(self) -> StateMachine:
+        """Return what tells how far this state has come, and holds nothing: not to be read."""
+        parts = _nothing(self.version, self.revision, self.time_ms, self.digest)
+        parts.history.forget(self.revision)  # or it would pass for that of a new cluster
+        return StateMachine(parts)
 
     @classmethod
     def restore(cls, chunks: Iterable[bytes]) -> StateMachine:

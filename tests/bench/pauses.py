@@ -44,12 +44,13 @@ SENDING = "it is sent a snapshot"
 
 
 class Seen(NamedTuple):
-    """Of the leader, during one step."""
+    """During one step."""
 
     slowest_read_ms: float
     slowest_write_ms: float
-    before_bytes: int
-    most_bytes: int
+    leader_bytes: int
+    growth: float
+    """The most that a node's memory has grown, as a share of what it was."""
 
 
 async def _slowest_ms(ask: Callable[[], Awaitable[object]], doing: asyncio.Task[object]) -> float:
@@ -62,25 +63,25 @@ async def _slowest_ms(ask: Callable[[], Awaitable[object]], doing: asyncio.Task[
     return slowest_s * 1000
 
 
-async def _most_bytes(pid: int, doing: asyncio.Task[object]) -> int:
-    most = 0
+async def _most_bytes(pids: list[int], doing: asyncio.Task[object]) -> dict[int, int]:
+    most = dict.fromkeys(pids, 0)
     while not doing.done():
-        most = max(most, proc.rss_bytes(pid))
+        most = {pid: max(most[pid], proc.rss_bytes(pid)) for pid in pids}
         await asyncio.sleep(LOOK_S)
     return most
 
 
-async def _probe(pid: int, door: str, step: Callable[[], object]) -> Seen:
-    before = proc.rss_bytes(pid)
+async def _probe(leader: int, pids: list[int], door: str, step: Callable[[], object]) -> Seen:
+    before = {pid: proc.rss_bytes(pid) for pid in pids}
     async with connect(door) as reader, connect(door) as writer:
         doing = asyncio.create_task(asyncio.to_thread(step))
         read_ms, write_ms, most = await asyncio.gather(
             _slowest_ms(partial(reader.get, key(0), consistency="stale"), doing),
             _slowest_ms(partial(writer.put, key(0), bytes(workloads.VALUE_BYTES)), doing),
-            _most_bytes(pid, doing),
+            _most_bytes(pids, doing),
         )
         await doing
-    return Seen(read_ms, write_ms, before, most)
+    return Seen(read_ms, write_ms, most[leader], max(most[pid] / before[pid] for pid in pids) - 1)
 
 
 def _take_snapshot(nodes: Nodes, name: str) -> None:
@@ -148,7 +149,7 @@ def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
             [
                 name,
                 *(f"{ms:.1f}" for ms in (gc_ms[name], it.slowest_read_ms, it.slowest_write_ms)),
-                str(it.most_bytes // MIB),
+                str(it.leader_bytes // MIB),
             ]
             for name, it in seen.items()
         ),
@@ -156,10 +157,9 @@ def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
     print(_verdict("longest pause of any node's collector, ms", max(gc_ms.values()), PAUSE_MS_MAX))
     for name in (SNAPSHOT, SENDING):
         it = seen[name]
-        added = it.most_bytes / it.before_bytes - 1
         print(_verdict(f"{name}: slowest read, ms", it.slowest_read_ms, PAUSE_MS_MAX))
         print(_verdict(f"{name}: slowest write, ms", it.slowest_write_ms, PAUSE_MS_MAX))
-        print(_verdict(f"{name}: the leader grows by, %", added * 100, SNAPSHOT_SHARE_MAX * 100))
+        print(_verdict(f"{name}: a node grows by, %", it.growth * 100, SNAPSHOT_SHARE_MAX * 100))
 
 
 def main(options: argparse.Namespace) -> None:
@@ -168,9 +168,9 @@ def main(options: argparse.Namespace) -> None:
     gc_ms: dict[str, float] = {}
     with Nodes(options.folder) as nodes, LoadGenerator() as generator:
         workloads.fill_keys(generator, nodes)
-        pid, door = nodes.roles()["leader"], nodes.door("leader")
+        roles, door = nodes.roles(), nodes.door("leader")
         for name, step in _steps(nodes, generator, LARGE if options.large else SMALL).items():
-            seen[name] = asyncio.run(_probe(pid, door, step))
+            seen[name] = asyncio.run(_probe(roles["leader"], list(roles.values()), door, step))
             workloads.fill(generator, nodes, f"/burst{len(seen)}/{{number}}", count=BURST)
             running = (each for each, node in nodes.nodes.items() if node.state == RUNNING)
             gc_ms[name] = max(nodes.metric(each, LONGEST_GC) for each in running) * 1000

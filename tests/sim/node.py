@@ -25,7 +25,7 @@ from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Recovered, Replica, ReplicaSettings
 from coordsvc.replica.vault import SnapshotGoneError, Vault
 from coordsvc.state.queries import Pages
-from coordsvc.storage.snapshots import SnapshotStore, SnapshotWriter
+from coordsvc.storage.snapshots import SnapshotFile, SnapshotStore, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog
 from tests.sim.client_port import ClientPort, ClientStream
 from tests.sim.disk import PowerLoss
@@ -41,6 +41,8 @@ CLUSTER: Final = "simulated"
 CLIENT_PORT: Final = 2181
 LOOK: Final[Micros] = SECOND
 CHUNK_PAUSE: Final[Micros] = 2 * MS
+LOADS: Final = (0, 0, MS, 10 * MS, 100 * MS, 1_500 * MS)
+"""How long it takes to load a snapshot: now and then longer than an election."""
 HAND_OVER: Final[Micros] = 2 * SECOND
 HAND_OVER_POLL: Final[Micros] = 10 * MS
 START_AGAIN: Final[Micros] = SECOND
@@ -333,7 +335,13 @@ class SimServer:
 
     def _write_chunk(self, job: TakeSnapshot, writer: SnapshotWriter) -> None:
         chunk = job.capture.next_chunk()
+        compaction = self.replica.snapshots.compaction
         try:
+            if chunk is not None and compaction.overtaken:
+                job.capture.abandon()
+                writer.abort()
+                compaction.given_up()
+                return
             if chunk is not None:
                 writer.write(chunk)
             else:
@@ -367,22 +375,33 @@ class SimServer:
         self.schedule()
 
     def _store_chunk(self, chunk: StoreChunk) -> None:
+        try:
+            file = self.vault.store(chunk)
+        except (CorruptData, DiskFull) as error:
+            self._refuse(chunk, error)
+            return
+        if file is not None and self.replica.make_way(file.index):
+            self._soon(lambda: self._install(chunk, file), self.machine.chance.choice(LOADS))
+        else:
+            self.replica.chunk_stored(chunk)
+        self.schedule()
+
+    def _install(self, chunk: StoreChunk, file: SnapshotFile) -> None:
         if self._scheduled:
             self.turn()  # or the observer could not tell what the log held at this point
         try:
-            found = self.vault.store(chunk)
-        except (CorruptData, DiskFull) as error:
-            self.log.warning("a snapshot could not be stored", reason=str(error))
-            self.replica.chunk_failed(chunk)
-        else:
-            if found is None:
-                self.replica.chunk_stored(chunk)
-            else:
-                before = self.replica.machine
-                self.replica.snapshot_installed(chunk, found, self.now_ms())
-                if self.replica.machine is not before:
-                    self.log.info("snapshot installed", index=chunk.meta.index)
-                    self.observer.installed(self.name, self.replica, chunk.meta, chunk.peer)
+            found = self.vault.load(file)
+        except CorruptData as error:
+            self._refuse(chunk, error)
+            return
+        self.replica.snapshot_installed(chunk, found, self.now_ms())
+        self.log.info("snapshot installed", index=chunk.meta.index)
+        self.observer.installed(self.name, self.replica, chunk.meta, chunk.peer)
+        self.schedule()
+
+    def _refuse(self, chunk: StoreChunk, error: CoordsvcError) -> None:
+        self.log.warning("a snapshot could not be stored", reason=str(error))
+        self.replica.chunk_failed(chunk)
         self.schedule()
 
     # The end.

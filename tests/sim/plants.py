@@ -24,7 +24,7 @@ from coordsvc.replica.comparing import Comparing
 from coordsvc.replica.confirming import Confirmations
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.due import DueWork
-from coordsvc.replica.effects import Effects, LogReset, Restored, StoreChunk
+from coordsvc.replica.effects import Effects
 from coordsvc.replica.gate import Gate
 from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.reads import ReadQueue
@@ -197,14 +197,12 @@ def stale_append_truncates(patch: pytest.MonkeyPatch) -> None:
 
 
 def late_snapshot_moves_back(patch: pytest.MonkeyPatch) -> None:
-    def installed(self: Replica, store: StoreChunk, found: Restored, now: int) -> None:
-        meta, machine = found
-        self._replace_state(meta, machine, now)
-        if self.raft.restored(meta, now):
-            self._effects.writes.append(LogReset(meta.index))
-        self.snapshots.stored(store, self._effects)
+    original = Replica.make_way
 
-    patch.setattr(Replica, "snapshot_installed", installed)
+    def make_way(self: Replica, index: Index) -> bool:
+        return original(self, max(index, self.applied + 1))
+
+    patch.setattr(Replica, "make_way", make_way)
 
 
 def expired_without_the_log(patch: pytest.MonkeyPatch) -> None:

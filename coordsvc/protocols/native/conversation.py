@@ -35,7 +35,6 @@ from coordsvc.protocols.native.sender import authenticated, has_moved, signed
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.disk_room import grows
-from coordsvc.replica.health import DIFFERS
 from coordsvc.replica.ports import Client
 from coordsvc.replica.reads import is_served_at_once
 from coordsvc.state.acl import READ, Who, who_at
@@ -171,8 +170,8 @@ class NativeConversation(Client, Talk):
             needed = max(needed, self._replica.decided)
         if self._replica.stopping:
             self.rejected(codes.STOPPING, "this server is stopping")
-        elif self._replica.health.differs:
-            self.rejected(codes.BEHIND, DIFFERS)
+        elif self._replica.health.refusal:
+            self.rejected(codes.BEHIND, self._replica.health.refusal)
         elif hello.session > 0:
             self._replica.read(
                 self,
@@ -282,7 +281,7 @@ class NativeConversation(Client, Talk):
             if (
                 consistency != ops.LINEARIZABLE  # spares the commonest one a call
                 and is_served_at_once(consistency, min_revision, self._replica.machine.revision)
-                and not self._replica.health.differs
+                and not self._replica.health.halted
             ):
                 self._answer(read)
                 return

@@ -39,7 +39,7 @@ class Connecting:
             request = read_connect_request(Reader(frame))
         except JuteError:
             return False
-        if replica.stopping or replica.health.differs or request.last_zxid_seen > replica.decided:
+        if replica.stopping or replica.health.refusal or request.last_zxid_seen > replica.decided:
             return False  # a client must not travel back in time: it goes to another server
         self._request = request
         self.timeout_ms = min(

@@ -15,7 +15,6 @@ from coordsvc import __version__
 from coordsvc.base.compiled import is_compiled
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import ops
-from coordsvc.replica.health import DIFFERS
 from coordsvc.server.local import Local
 from coordsvc.server.server import Server
 
@@ -121,7 +120,7 @@ class Health:
         return "" if behind <= APPLIED_LAG_MAX else f"{behind} decided entries are to be applied"
 
     def _state(self) -> str:
-        return DIFFERS if self._server.replica.health.differs else ""
+        return self._server.replica.health.refusal
 
     def _disk(self) -> str:
         return self._server.replica.health.room.refusal

@@ -69,7 +69,7 @@ class Overview:
     def is_serving(self) -> bool:
         """Whether there is a leader, or clients are served without."""
         has_leader = self._replica.raft.leader is not None
-        return (has_leader or self._is_read_only) and not self._replica.health.differs
+        return (has_leader or self._is_read_only) and not self._replica.health.refusal
 
     @property
     def _is_read_only(self) -> bool:

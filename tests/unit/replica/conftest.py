@@ -118,13 +118,14 @@ class Member:
         self.snapshot_files = SimFiles(random.Random(f"snapshots {name} {seed}"))
         self.chance = random.Random(f"raft {name} {seed}")
         self.slow_disk = False
-        self.hold_chunks = False
+        self.hold_chunks = self.hold_load = False
         self.wall_skew_ms = 0
         self.boot()
 
     def boot(self):
         self.jobs = deque()
         self.chunks = deque()
+        self.loading = None
         self.done = []
         self.wal = WriteAheadLog.open(
             self.log_files, segment_bytes=65_536, first_segment_bytes=65_536
@@ -215,11 +216,14 @@ class Member:
     def store_chunks(self):
         while self.chunks:
             chunk = self.chunks.popleft()
-            found = self.vault.store(chunk)
-            if found is None:
-                self.replica.chunk_stored(chunk)
+            file = self.vault.store(chunk)
+            if file is not None and self.replica.make_way(file.index):
+                self.loading = chunk, file
             else:
-                self.replica.snapshot_installed(chunk, found, self.cluster.now)
+                self.replica.chunk_stored(chunk)
+        if self.loading and not self.hold_load:
+            (chunk, file), self.loading = self.loading, None
+            self.replica.snapshot_installed(chunk, self.vault.load(file), self.cluster.now)
 
 
 class Cluster:

@@ -232,7 +232,7 @@ def test_a_leader_that_differs_neither_takes_nor_sends_snapshots(make_cluster):
     client = cluster.client(cluster.leader)
     replica = cluster[cluster.leader]
     fill(cluster, client, 100)
-    replica.health.differs = True
+    replica.health.condemn(cluster.now)
     replica.snapshots.compaction.ask()
     replica.receive(follower, messages.RebuildRequest(0), cluster.now)
     cluster.sent.clear()

@@ -1,8 +1,14 @@
 """Snapshots between whole replicas: who is sent one, and what its clients hear of it."""
 
+import sys
+
+import pytest
+
 from coordsvc.base import limits
-from coordsvc.base.vocabulary import ops
+from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
+from coordsvc.replica.transfer import PATIENCE_MS
+from tests.unit.replica.conftest import FakeClient
 
 
 def lag_behind(cluster, follower):
@@ -149,3 +155,97 @@ def test_a_start_drops_the_log_that_the_last_process_has_left_behind_its_snapsho
     cluster.start("a")
     cluster.settle()
     assert member.wal.segments <= 3
+
+
+@pytest.fixture
+def receiving(make_cluster):
+    """A member to which a snapshot has come, and which has not stored it yet."""
+    cluster = make_cluster(entries=30)
+    member = cluster.members[cluster.followers[0]]
+    member.guest = cluster.client(member.name)
+    member.guest.put("/old", b"old data")
+    cluster.advance(100)
+    cluster.isolate(member.name)
+    lag_behind(cluster, member.name)
+    assert not member.guest.closed
+    member.hold_chunks = member.hold_load = True
+    cluster.rejoin(member.name)
+    cluster.advance(200)
+    assert member.chunks
+    return member
+
+
+def serves(replica):
+    client = FakeClient(replica)
+    client.read("it", now=replica.now, consistency=ops.STALE)
+    return bool(client.of("served"))
+
+
+def load_and_agree(member):
+    cluster = member.cluster
+    member.hold_chunks = member.hold_load = False
+    cluster.advance(2 * PATIENCE_MS)
+    assert serves(member.replica)
+    assert len({cluster[name].machine.digest for name in "abc"}) == 1
+    assert member.replica.machine.tree.nodes["/old"].data == b"old data"
+
+
+def test_clients_go_elsewhere_when_a_snapshot_begins_to_come(receiving):
+    assert receiving.guest.of("rejected") == [("rejected", codes.BEHIND)]
+    assert not serves(receiving.replica)
+    load_and_agree(receiving)
+
+
+def test_the_old_state_may_be_read_again_if_no_more_comes(receiving):
+    receiving.cluster.isolate(receiving.name)
+    receiving.cluster.advance(PATIENCE_MS)
+    assert serves(receiving.replica)
+
+
+def test_who_catches_up_by_the_log_after_all_serves_again(cluster):
+    writer, follower = cluster.client(cluster.leader), cluster[cluster.followers[0]]
+    follower.health.await_snapshot(follower.applied, cluster.now)
+    assert serves(follower), "it has all of that one"
+    follower.health.await_snapshot(cluster[cluster.leader].applied + 1, cluster.now)
+    assert not serves(follower)
+    writer.put("/a")
+    cluster.advance(300)
+    assert serves(follower)
+    assert not follower.make_way(follower.applied)
+
+
+def test_the_old_tree_goes_before_the_new_one_is_loaded_and_nobody_reads_meanwhile(receiving):
+    replica = receiving.replica
+    nodes, before = replica.machine.tree.nodes, (replica.applied, replica.machine.digest)
+    replica.snapshots.compaction.started()
+    receiving.store_chunks()
+    references = sys.getrefcount(nodes)
+    assert references <= 2, "only this test has it"
+    assert replica.snapshots.compaction.overtaken
+    assert (replica.applied, replica.machine.digest) == before
+    assert not replica.machine.is_untouched
+    receiving.cluster.isolate(receiving.name)
+    receiving.cluster.advance(2 * PATIENCE_MS)
+    assert not serves(replica)
+    receiving.cluster.rejoin(receiving.name)
+    load_and_agree(receiving)
+
+
+def test_entries_that_come_while_a_snapshot_is_loaded_wait_for_it(cluster):
+    writer, follower = cluster.client(cluster.leader), cluster[cluster.followers[0]]
+    before = follower.applied
+    assert follower.make_way(before + 1)
+    assert not serves(follower)
+    writer.put("/a")
+    cluster.advance(300)
+    assert follower.decided > follower.applied == before
+
+
+def test_after_a_snapshot_that_cannot_be_loaded_another_is_asked_for(receiving):
+    receiving.store_chunks()
+    (chunk, _), receiving.loading = receiving.loading, None
+    receiving.replica.chunk_failed(chunk)
+    receiving.cluster.advance(100)
+    assert not serves(receiving.replica)
+    assert any(type(m) is messages.RebuildRequest for _, _, m in receiving.cluster.sent)
+    load_and_agree(receiving)

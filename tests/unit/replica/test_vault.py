@@ -63,8 +63,9 @@ def send(vault, receiver, wanted=0):
         meta, total, data = vault.read(ReadSnapshot("b", wanted, offset))
         found = receiver.store(StoreChunk("a", meta_from(meta_fields(meta)), offset, total, data))
         offset += len(data)
-    assert found[0] == meta, "the file says more than the sender"
-    return found[1]
+    in_file, machine = receiver.load(found)
+    assert in_file == meta, "the file says more than the sender"
+    return machine
 
 
 def test_a_new_folder_holds_none(files):
@@ -223,7 +224,7 @@ def test_newer_snapshots_do_not_take_away_what_a_slow_peer_is_being_sent(files):
     other = vault_on(SimFiles(random.Random(2)))
     found = other.store(StoreChunk("a", meta, 0, total, data))
     assert found is not None
-    assert found[1].revision == 3
+    assert other.load(found)[1].revision == 3
     with pytest.raises(SnapshotGoneError):
         vault.read(ReadSnapshot("b", meta.index, 0))
     assert vault.read(ReadSnapshot("b", 0, 0))[0].index == 6

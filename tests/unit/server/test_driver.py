@@ -5,6 +5,7 @@ import random
 import runpy
 import socket
 import time
+import weakref
 from pathlib import Path
 
 import pytest
@@ -361,6 +362,52 @@ async def test_pieces_of_a_snapshot_are_stored_or_refused(stand):
     stand.do(effects_of(store_chunk=[StoreChunk("b", META, 7, 100, b"does not join")]))
     await stand.until(lambda: stand.replica.told == ["chunk_failed"])
     assert stand.fatal == []
+
+
+def whole_snapshot(image):
+    vault = Vault(SnapshotStore.open(SimFiles(random.Random(2))))
+    writer = vault.begin(SnapshotMeta(9, 1, META.membership))
+    writer.write(image)
+    writer.commit()
+    meta, total, data = vault.read(ReadSnapshot("a", 0, 0))
+    return effects_of(store_chunk=[StoreChunk("b", meta, 0, total, data)])
+
+
+@pytest.mark.parametrize(("is_of_use", "told"), [(True, "chunk_failed"), (False, "chunk_stored")])
+async def test_a_snapshot_is_loaded_only_if_way_is_made_for_it(stand, is_of_use, told):
+    stand.replica.make_way = lambda index: is_of_use
+    stand.do(whole_snapshot(b"no state"))
+    await stand.until(lambda: stand.replica.told == [told])
+    assert stand.fatal == []
+
+
+class EndlessCapture:
+    version = 1
+
+    def next_chunk(self):
+        return b"more"
+
+    def abandon(self):
+        pass
+
+
+async def test_its_own_snapshot_lets_the_old_tree_go_before_another_is_loaded(stand, monkeypatch):
+    compaction, order = stand.replica.snapshots.compaction, []
+    stand.replica.make_way = lambda index: compaction.overtake() or True
+    monkeypatch.setattr(driver, "SNAPSHOT_PAUSE_S", 0.1)
+    monkeypatch.setattr(driver, "trimmer", lambda: lambda _: order.append("given back"))
+    stand.driver._vault.load = lambda file: order.append("loaded")
+    compaction.started()
+    stand.do(effects_of(take_snapshot=TakeSnapshot(META, EndlessCapture())))
+    weakref.finalize(stand.replica.effects[0].take_snapshot.capture, order.append, "freed")
+    await stand.until(stand.snapshot_files.names)
+    stand.do(whole_snapshot(b"a state"))
+    await stand.until(lambda: stand.replica.told == ["snapshot_installed"])
+    assert order == ["freed", "given back", "loaded"]
+    assert (compaction.running, compaction.failures) == (False, 0)
+    assert len(stand.snapshot_files.names()) == 1
+    compaction.started()
+    assert not compaction.overtaken
 
 
 @pytest.mark.parametrize("clock", ["CLOCK_BOOTTIME", "CLOCK_MONOTONIC"])  # of Linux, and of macOS

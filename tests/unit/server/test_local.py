@@ -15,11 +15,17 @@ class Raft:
     leader = "n1"
 
 
+class Health:
+    halted = False
+    refusal = ""
+
+
 class Replica:
     """Takes notes; answers as the test says."""
 
     def __init__(self):
         self.raft = Raft()
+        self.health = Health()
         self.reads = []
         self.orders = []
         self.gone = []
@@ -62,6 +68,17 @@ async def test_it_returns_when_the_state_may_be_read(driver):
     [(client, _, _, consistency, revision)] = driver.replica.reads
     assert (consistency, revision) == (ops.SEQUENTIAL, 7)
     assert driver.replica.gone == [client]
+
+
+async def test_a_state_that_has_made_way_since_its_yes_is_not_read(driver):
+    def turn():
+        serve(driver)
+        driver.replica.health.halted = True
+
+    driver.turn = turn
+    with pytest.raises(Refused) as refusal:
+        await Local(driver).caught_up()
+    assert refusal.value.code == codes.BEHIND
 
 
 async def test_a_refused_read_is_told(driver):

@@ -29,3 +29,8 @@ async def test_an_excess_is_told_once_and_so_is_its_end(node):
     watch.look()
     watch.look()
     assert notes.said[1:] == [("quota kept again", "/a")]
+    await node.do(ops.SET, "/a", b"12345", -1, [])
+    watch.look()
+    assert node.server.replica.make_way(1_000)
+    watch.look()
+    assert notes.said[2:] == notes.said[:1], "a tree that has made way tells nothing"

@@ -304,15 +304,21 @@ def test_a_stopping_server_takes_nobody_in(house):
     assert house.guest().hello()[0][:2] == [ops.GOODBYE, codes.STOPPING]
 
 
+def test_a_server_that_is_being_sent_a_snapshot_takes_nobody_in(house):
+    house.replica.health.await_snapshot(1_000, house.replica.now)
+    assert house.guest().hello()[0][:2] == [ops.GOODBYE, codes.BEHIND]
+
+
 def test_a_server_whose_state_differs_takes_nobody_in(house):
-    house.replica.health.differs = True
+    house.replica.health.condemn(0)
     assert house.guest().hello()[0][:2] == [ops.GOODBYE, codes.BEHIND]
     assert house.guest().hello(session=ops.NO_SESSION)[0][:2] == [ops.GOODBYE, codes.BEHIND]
 
 
 @pytest.mark.parametrize("consistency", [ops.LINEARIZABLE, ops.SEQUENTIAL, ops.STALE])
 def test_a_server_whose_state_differs_lets_nobody_read_it(house, guest, consistency):
-    house.replica.health.differs = True
+    house.replica.desk.connected.clear()  # should one not have been sent away
+    house.replica.health.condemn(0)
     serial = guest.read(ops.GET, "/", consistency=consistency)
     assert guest.hear()[0][:2] == [serial, codes.BEHIND]
 

@@ -69,6 +69,12 @@ def test_a_wrong_password_is_told_apart_from_nothing_and_harms_nobody(house, gue
     assert guest.create("/a").error == 0
 
 
+def test_a_server_that_is_being_sent_a_snapshot_takes_nobody(house, stranger):
+    house.replica.health.await_snapshot(1_000, house.replica.now)
+    stranger.greet()
+    assert stranger.talk.closed
+
+
 def test_a_stopping_server_takes_nobody(house, stranger):
     house.replica.stopping = True
     stranger.greet()

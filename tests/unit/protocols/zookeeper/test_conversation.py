@@ -284,8 +284,7 @@ def test_a_wrong_state_has_its_watchers_look_again(house, guest):
     guest.get("/a", watch=True)
     guest.exists("/b", watch=True)
     guest.children("/a", watch=True)
-    house.replica.health.differs = True
-    guest.talk.rejected(codes.BEHIND, "")
+    house.replica.health.condemn(0)
     changed, children = numbers.NODE_DATA_CHANGED, numbers.NODE_CHILDREN_CHANGED
     assert [answer.event for answer in guest.hear()] == [
         (changed, "/a"), (changed, "/b"), (children, "/a"),

@@ -41,10 +41,18 @@ async def test_a_full_disk_is_shown_but_reads_and_deletes_still_go_on(node):
 
 
 async def test_a_node_whose_state_differs_is_not_ready(node):
-    node.server.replica.health.differs = True
+    node.server.replica.health.condemn(0)
     status, text = await text_of(node, "/readyz")
     assert status == 503
     assert "[-]state" in text
+
+
+async def test_a_node_that_is_being_sent_a_snapshot_is_not_ready(node):
+    assert (await text_of(node, "/readyz"))[0] == 200
+    node.server.replica.health.await_snapshot(1_000, node.server.replica.now)
+    status, text = await text_of(node, "/readyz")
+    assert status == 503
+    assert "[-]state this replica has fallen too far behind" in text
 
 
 async def test_a_node_that_stops_is_alive_but_not_ready(node):

@@ -121,7 +121,7 @@ async def test_the_text_of_the_ensemble_is_made_anew_when_its_members_change(
 
 async def test_without_a_leader_it_does_not_serve(node, overview):
     assert overview.is_serving
-    node.server.replica.health.differs = True
+    node.server.replica.health.condemn(0)
     assert words.answer("srvr", overview, ALL) == words.NOT_SERVING
 
 
