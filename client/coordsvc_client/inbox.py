@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from types import CoroutineType
 from typing import Final
 
@@ -20,6 +21,8 @@ QUEUE_MAX: Final = 10_000
 """Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
 TURNS_MAX: Final = 10
 """Of the loop, that a cancellation is given to reach a task: one for each task group on its way."""
+_new_event: Final[Callable[[tuple[object, ...]], Event]] = partial(tuple.__new__, Event)
+"""Makes one without a call of Python's, in a quarter of the time that a frozen dataclass takes."""
 
 
 class Caller:
@@ -58,6 +61,7 @@ class Inbox:
         """The latest of them that has had its turns: who cleans up for long holds nobody up."""
         self.loop = asyncio.get_running_loop()
         self.chroot = chroot
+        self._has_prefix = bool(chroot.prefix)
         self.path = path
         self.mode = mode
         self.with_data = True
@@ -102,21 +106,25 @@ class Inbox:
         self, kind: int, path: str, revision: int, stat: list[int] | None, data: bytes | None
     ) -> None:
         """Take one event from the conversation."""
-        if len(self.events) >= QUEUE_MAX:
-            # The consumer is too slow. It learns of the cut once it has taken what is there.
-            self.stop()
-            return
         numbers = None if stat is None else stat_of(stat)
-        event = Event(EVENT_KINDS[kind], self.chroot.outer(path), revision, numbers, data)
+        if self._has_prefix:
+            path = self.chroot.outer(path)
+        event = _new_event((EVENT_KINDS[kind], path, revision, numbers, data))
         caller = self.caller
         if caller is None or caller.woken.done() or self.is_cancellation_due():
-            self.events.append(event)
-            self.wake()
+            self._keep(event)
             return
         try:
             tell(caller.listener, event)
         except BaseException as error:  # noqa: BLE001 - it is the user's, and raised in its task
             caller.error = error
+            self.wake()
+
+    def _keep(self, event: Event) -> None:
+        if len(self.events) >= QUEUE_MAX:
+            self.stop()  # the consumer learns of the cut once it has taken what is there
+        else:
+            self.events.append(event)
             self.wake()
 
     def is_cancellation_due(self) -> bool:

@@ -168,8 +168,7 @@ EVENT_KINDS: dict[int, EventKind] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Event:
+class Event(NamedTuple):
     """A change; of a deleted node, `stat` and `data` are those it had last."""
 
     kind: EventKind
