@@ -29,16 +29,22 @@ def print_comparisons(found: Sequence[Comparison], services: Sequence[str]) -> N
     print_table(head, (_line(comparison, services) for comparison in found))
     for comparison in found:
         if comparison.bare:
-            row, bare = comparison.row, median(comparison.bare)
-            print(
-                f"{row.title}: bare sends and reads take {thousands(bare)} {row.figure.value},"
-                f" ours with its durable write {comparison.of(OURS) / bare:.2f} times that"
-            )
+            print(beside_the_limit(comparison))
     met = sum(comparison.is_met for comparison in found)
     foreign = [s.foreign_cores for c in found for s in c.summaries.values()]
     print(
         f"\n{met} of {len(found)} goals met;"
         f" others kept up to {max(foreign, default=0):.1f} cores busy"
+    )
+
+
+def beside_the_limit(comparison: Comparison) -> str:
+    """Return how ours, and the goal, stand to a program that only moves the bytes."""
+    row, bare, best = comparison.row, median(comparison.bare), comparison.best
+    goal = f", the goal {row.times * best[1] / bare:.2f}" if best else ""
+    return (
+        f"{row.title}: bare sends and reads take {thousands(bare)} {row.figure.value};"
+        f" with a durable write ours is {comparison.of(OURS) / bare:.2f} times that{goal}"
     )
 
 

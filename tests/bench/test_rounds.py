@@ -22,6 +22,7 @@ from tests.bench import (
     load,
     machine,
     peers,
+    report,
     watchers,
     workloads,
 )
@@ -154,6 +155,7 @@ def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
     turns.take([FANOUT_ROWS[0].load])
     found = against._comparison(FANOUT_ROWS[0], turns.measures)
     assert (found.bare, found.ratio) == ([7, 7], 0.25)
+    assert report.beside_the_limit(found).endswith("ours is 1.43 times that, the goal 2.86")
 
 
 @pytest.mark.parametrize(("awaited", "receiver"), [(False, "called back"), (True, "awaited")])
