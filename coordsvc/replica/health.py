@@ -149,7 +149,7 @@ class Health:
                 self.compare(now, effects)
         if self._asked is not None:
             self._answer(*self._asked, effects)
-        if self.differs and now >= self._mend_at:
+        if self.halted and now >= self._mend_at:
             self._mend_at = now + MEND_MS
             self._mend(now, effects)
         if not self.halted and (now >= self._awaited_until or self._host.applied >= self._awaited):
@@ -206,9 +206,9 @@ class Health:
     def _mend(self, now: Millis, effects: Effects) -> None:
         leader = self._raft.leader
         if self._host.leading:
-            self._host.hand_over(now)
+            self._host.hand_over(now)  # without a state it could end no session
         # A snapshot of our own that is still being written must not come behind the right one.
-        elif leader is not None and not self._snapshots.compaction.running:
+        elif self.differs and leader is not None and not self._snapshots.compaction.running:
             effects.send.append((leader, messages.RebuildRequest(self._host.applied)))
 
     def _on_rebuild_request(

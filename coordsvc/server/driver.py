@@ -35,7 +35,7 @@ LATE_MS: Final = 50
 """A timer that is so late was held up, and others may have spoken meanwhile."""
 LISTEN_S: Final = 0.001
 """After this the loop has looked at its sockets."""
-BACKUP_POLL_S = 0.02  # how often to look whether the snapshot for a backup is there
+SNAPSHOT_POLL_S = 0.02  # how often to look whether a snapshot of our own is over
 
 _clock_s: Final = time.clock_gettime  # to look them up takes longer than to ask them
 _wall_ns: Final = time.time_ns
@@ -88,7 +88,6 @@ class Driver:
         self._loop = asyncio.get_running_loop()
         self._snapshots = ThreadPoolExecutor(1, thread_name_prefix="snapshots")
         self._tasks: set[asyncio.Task[None]] = set()
-        self._taking: asyncio.Task[None] | None = None
         self.scheduled = False
         """Whether a turn comes soon."""
         self.heard = 0
@@ -245,7 +244,6 @@ class Driver:
 
     async def _take_snapshot(self, job: TakeSnapshot) -> None:
         run, compaction = self._loop.run_in_executor, self.replica.snapshots.compaction
-        self._taking = asyncio.current_task()
         started = time.perf_counter()
         writer: SnapshotWriter | None = None
         try:
@@ -289,7 +287,7 @@ class Driver:
             if not compaction.running:
                 compaction.ask()
                 self.schedule()
-            await asyncio.sleep(BACKUP_POLL_S)
+            await asyncio.sleep(SNAPSHOT_POLL_S)
         return await self._loop.run_in_executor(self._snapshots, self._vault.open_latest)
 
     def found_damaged(self, file: SnapshotFile, error: CorruptData) -> None:
@@ -328,8 +326,9 @@ class Driver:
     async def _install(self, chunk: StoreChunk, file: SnapshotFile) -> None:
         run = self._loop.run_in_executor
         self.schedule()  # clients were sent away
-        if self._taking is not None:
-            await asyncio.wait({self._taking})  # it holds the old tree
+        compaction = self.replica.snapshots.compaction
+        while compaction.running:  # noqa: ASYNC110 - pure, so without an event; it holds the tree
+            await asyncio.sleep(SNAPSHOT_POLL_S)
         if trim := trimmer():
             await run(self._snapshots, trim, 0)  # one thread does not get what another has freed
         found = await run(self._snapshots, self._vault.load, file)

@@ -100,12 +100,21 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         "When the first of the certificates that this node shows expires; +Inf without TLS.",
         lambda s: s.certificates.first_end_s,
     ),
-    ("sessions", "Live sessions.", lambda s: len(s.replica.machine.sessions.by_id)),
     (
         "watches",
         "Watches of this node's clients.",
         lambda s: len(s.replica.watches) + len(s.replica.watches.paths),
     ),
+    ("client_connections", "Open client connections.", lambda s: s.counters.client_connections),
+    (
+        "gc_pause_max_seconds",
+        "The most CPU that one run of the garbage collector has taken since the start.",
+        lambda s: s.collector.pauses.longest_s,
+    ),
+)
+
+STATE_GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
+    ("sessions", "Live sessions.", lambda s: len(s.replica.machine.sessions.by_id)),
     ("nodes", "Nodes of the tree.", lambda s: len(s.replica.machine.tree)),
     (
         "ephemerals",
@@ -122,13 +131,8 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         "Claims that wait for a lock.",
         lambda s: sum(len(lock.queue) for lock in s.replica.machine.locks.by_path.values()),
     ),
-    ("client_connections", "Open client connections.", lambda s: s.counters.client_connections),
-    (
-        "gc_pause_max_seconds",
-        "The most CPU that one run of the garbage collector has taken since the start.",
-        lambda s: s.collector.pauses.longest_s,
-    ),
 )
+"""Left out while the state is wrong, or has made way for a snapshot's."""
 
 COUNTERS: Final[tuple[tuple[str, str, Number], ...]] = (
     ("raft_leader_changes", "New leaders seen.", lambda s: s.replica.leader_changes),
@@ -180,7 +184,7 @@ class ServerCollector(Collector):
     def collect(self) -> Iterable[Metric]:
         """Yield all metrics."""
         server = self._server
-        for name, text, number in GAUGES:
+        for name, text, number in GAUGES + (() if server.replica.health.halted else STATE_GAUGES):
             yield GaugeMetricFamily(PREFIX + name, text, value=float(number(server)))
         for name, text, number in COUNTERS:
             yield CounterMetricFamily(PREFIX + name, text, value=float(number(server)))

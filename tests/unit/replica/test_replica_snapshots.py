@@ -7,6 +7,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
+from coordsvc.replica.health import MEND_MS
 from coordsvc.replica.transfer import PATIENCE_MS
 from tests.unit.replica.conftest import FakeClient
 
@@ -239,6 +240,18 @@ def test_entries_that_come_while_a_snapshot_is_loaded_wait_for_it(cluster):
     writer.put("/a")
     cluster.advance(300)
     assert follower.decided > follower.applied == before
+
+
+def test_who_is_elected_while_it_loads_hands_over_and_asks_for_nothing(cluster):
+    name = cluster.followers[0]
+    assert cluster[name].make_way(cluster[name].applied + 1)
+    cluster.advance(100)
+    assert cluster[cluster.leader].hand_over(cluster.now, name)
+    cluster.advance(100)
+    assert cluster[name].leading
+    cluster.advance(MEND_MS)
+    assert cluster.leader != name
+    assert not any(type(m) is messages.RebuildRequest for _, _, m in cluster.sent)
 
 
 def test_after_a_snapshot_that_cannot_be_loaded_another_is_asked_for(receiving):

@@ -391,16 +391,31 @@ class EndlessCapture:
         pass
 
 
-async def test_its_own_snapshot_lets_the_old_tree_go_before_another_is_loaded(stand, monkeypatch):
+@pytest.mark.parametrize("has_begun", [True, False], ids=["being written", "only asked for"])
+async def test_its_own_snapshot_lets_the_old_tree_go_before_another_is_loaded(
+    stand, monkeypatch, has_begun
+):
     compaction, order = stand.replica.snapshots.compaction, []
-    stand.replica.make_way = lambda index: compaction.overtake() or True
+
+    def take_one():
+        capture = EndlessCapture()
+        weakref.finalize(capture, order.append, "freed")
+        compaction.started()
+        stand.do(effects_of(take_snapshot=TakeSnapshot(META, capture)))
+
+    def make_way(_index):
+        if not has_begun:
+            take_one()
+        compaction.overtake()
+        return True
+
+    stand.replica.make_way = make_way
     monkeypatch.setattr(driver, "SNAPSHOT_PAUSE_S", 0.1)
     monkeypatch.setattr(driver, "trimmer", lambda: lambda _: order.append("given back"))
     stand.driver._vault.load = lambda file: order.append("loaded")
-    compaction.started()
-    stand.do(effects_of(take_snapshot=TakeSnapshot(META, EndlessCapture())))
-    weakref.finalize(stand.replica.effects[0].take_snapshot.capture, order.append, "freed")
-    await stand.until(stand.snapshot_files.names)
+    if has_begun:
+        take_one()
+        await stand.until(stand.snapshot_files.names)
     stand.do(whole_snapshot(b"a state"))
     await stand.until(lambda: stand.replica.told == ["snapshot_installed"])
     assert order == ["freed", "given back", "loaded"]

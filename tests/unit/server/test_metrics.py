@@ -25,6 +25,13 @@ async def test_every_metric_has_a_name_of_its_own_and_says_what_it_is(families):
     assert listed <= {family.name for family in seen}
 
 
+async def test_a_state_that_has_made_way_is_not_shown_as_an_empty_one(node, families):
+    before = set(families())
+    assert node.server.replica.make_way(1_000)
+    missing = {name.removeprefix(PREFIX) for name in before - set(families())}
+    assert missing == {"nodes", "sessions", "ephemerals", "locks_held", "lock_waiters"}
+
+
 async def test_buckets_add_up(node, families):
     histogram = node.server.counters.snapshot_seconds
     for seconds in (BOUNDS_S[0], BOUNDS_S[1], 99.0):
