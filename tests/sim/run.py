@@ -265,10 +265,16 @@ class Run:
         run_until(cluster.is_settled, within=SETTLED_WITHIN, what="agreement")
         for workload in self.workloads:
             if isinstance(workload, WatchWorkload):
-                run_until(workload.is_caught_up, within=QUIET_WITHIN, what="last event")
+                self._wait_for_events(workload, reader)
         mortal = any(isinstance(workload, MortalWorkload) for workload in self.workloads)
         if mortal and not cluster.observer.wrong_spread:  # else some may apply nothing more
             run_until(cluster.has_no_mortals, within=QUIET_WITHIN, what="end of what is to go")
+
+    def _wait_for_events(self, workload: WatchWorkload, reader: SimClient) -> None:
+        if not workload.is_caught_up():  # a write of unknown outcome may have followed the reads
+            workload.conclude(reader)
+            self._wait_for_quiet("answer to the last reads")
+        self.world.run_until(workload.is_caught_up, within=QUIET_WITHIN, what="last event")
 
     def _write_until_compared(self, client: SimClient) -> None:
         """Fill the log up to where members compare their states: one of them is wrong."""
