@@ -45,11 +45,12 @@ class File(Protocol):
 
         """
 
-    def uncache(self) -> None:
+    def uncache(self, before: int = 0) -> None:
         """Advise the system that what is synced of the file will not be read soon. Never fails.
 
         Or the log and snapshots fill its cache, and all of that is freed when they are removed: a
         virtual machine that hands free memory back to its host then held syncs for 150 ms.
+        With `before`, only the bytes before that offset are meant: what was read ahead stays.
         """
 
     def descriptor(self) -> int:

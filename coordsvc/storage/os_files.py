@@ -80,10 +80,10 @@ class OsFile:
         except OSError as error:
             raise _refusal("fdatasync", self._place, error, room_matters=False) from error
 
-    def uncache(self) -> None:
+    def uncache(self, before: int = 0) -> None:
         """Advise the system that what is synced of the file will not be read soon."""
         with suppress(OSError):  # it is only advice
-            os.posix_fadvise(self._descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.posix_fadvise(self._descriptor, 0, before, os.POSIX_FADV_DONTNEED)
 
     def descriptor(self) -> int:
         """Return the number by which the system knows the open file."""

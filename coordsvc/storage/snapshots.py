@@ -124,8 +124,11 @@ class SnapshotReader:
         """Of the file, in bytes."""
 
     def read(self, offset: int, size: int) -> bytes:
-        """Return raw bytes of the file, to be sent to a peer or into a backup."""
-        return self._file.read_at(offset, size)
+        """Return raw bytes of the file; the system's cache keeps none up to their end."""
+        piece = self._file.read_at(offset, size)
+        if piece:
+            self._file.uncache(before=offset + len(piece))
+        return piece
 
     def checker(self) -> Checker:
         """Return what finds damage in the bytes of the file, if it is fed all of them in order."""
@@ -140,7 +143,7 @@ class SnapshotReader:
 
         """
         checker = self.checker()
-        for piece in _pieces(self._file):
+        for piece in _pieces(self.read):
             yield from checker.feed(piece)
         checker.finish()
 
@@ -217,7 +220,7 @@ class SnapshotStore:
     def _verify(self, name: str) -> None:
         file = self._files.open(name)
         try:
-            head = verify(_pieces(file), self._files.place_of(name))
+            head = verify(_pieces(file.read_at), self._files.place_of(name))
             size = file.size()
         except CorruptData as error:
             self.damaged.append(str(error))
@@ -255,7 +258,7 @@ class SnapshotStore:
         if self._files.free_bytes() < newest.size + limits.DISK_RESERVE_BYTES:
             file = self._files.open(newest.name)
             try:
-                verify(_pieces(file), self._files.place_of(newest.name))
+                verify(_pieces(file.read_at), self._files.place_of(newest.name))
             except CorruptData:
                 return  # who starts or is sent it will tell; the older one may serve yet
             finally:
@@ -315,8 +318,8 @@ def _name_of(index: Index, term: Term) -> str:
     return f"{index:020d}-{term:020d}.snap"
 
 
-def _pieces(file: File) -> Iterator[bytes]:
+def _pieces(read: Callable[[int, int], bytes]) -> Iterator[bytes]:
     offset = 0
-    while piece := file.read_at(offset, READ_BYTES):
+    while piece := read(offset, READ_BYTES):
         yield piece
         offset += len(piece)

@@ -139,9 +139,9 @@ class SimFile:
         self._files.step()
         self._inode.sync()
 
-    def uncache(self) -> None:
+    def uncache(self, before: int = 0) -> None:
         self._check()
-        if not self._inode.versions:
+        if not self._inode.versions and not before:
             self._files.uncached.append(self._name)
 
     def descriptor(self) -> int:

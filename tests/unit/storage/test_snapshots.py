@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import os
 import random
 
 import pytest
 
 from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull
+from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshot_format import CHUNK_BYTES_MAX
-from coordsvc.storage.snapshots import SnapshotStore
+from coordsvc.storage.snapshots import READ_BYTES, SnapshotStore
 from tests.sim.disk import PowerLoss, SimFiles
 
 
@@ -34,7 +36,10 @@ def chunks_of(store, snapshot):
 
 def raw_of(store, snapshot, piece=1000):
     reader = store.open_file(snapshot)
-    return [reader.read(at, piece) for at in range(0, reader.size, piece)]
+    try:
+        return [reader.read(at, piece) for at in range(0, reader.size, piece)]
+    finally:
+        reader.close()
 
 
 class Log:
@@ -103,6 +108,17 @@ def test_a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long()
         writer.write(bytes(limits.MIB))
     assert files.syncs == before + 4
     assert len(files.uncached) == 4
+
+
+@pytest.mark.parametrize("how", ["loaded", "sent"])
+def test_what_is_read_leaves_the_cache_but_not_what_lies_ahead(tmp_path, monkeypatch, how):
+    store = SnapshotStore.open(OsFiles(tmp_path))
+    snapshot = written(store, 10, chunks=[bytes(2 * READ_BYTES)])
+    advice = []
+    monkeypatch.setattr(os, "posix_fadvise", lambda _descriptor, *told: advice.append(told))
+    chunks_of(store, snapshot) if how == "loaded" else raw_of(store, snapshot, READ_BYTES)
+    ends = [READ_BYTES, 2 * READ_BYTES, snapshot.size]
+    assert advice == [(0, end, os.POSIX_FADV_DONTNEED) for end in ends]
 
 
 def test_a_draft_is_no_snapshot():
