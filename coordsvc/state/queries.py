@@ -18,9 +18,9 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.acl import ADMIN, OPERATOR, READ, Acl, Who, entries_of, shown
 from coordsvc.state.locks import Claim, Lock
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.sessions import Session
 from coordsvc.state.turn import Outcome
-from coordsvc.state.znode import Znode
 
 _ITEM_BYTES = 150
 """What an item of a listing with data weighs beside its data: its stat, roughly."""
@@ -158,7 +158,7 @@ def _fitting(listed: list[str], start: int, stop: int) -> int:
 
 
 def _with_data(
-    nodes: dict[str, Znode], listed: list[str], start: int, count_max: int, who: Who
+    nodes: NodeTable, listed: list[str], start: int, count_max: int, who: Who
 ) -> tuple[list[Value], int]:
     """Return the items from `start`, up to a count and a size, and the place behind them."""
     items: list[Value] = []

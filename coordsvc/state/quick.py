@@ -87,9 +87,9 @@ class ShortWays:
             parent is None
             or parent.acl is not None
             or parent.owner
-            or len(nodes) >= limits.NODES_MAX
+            or nodes.count >= limits.NODES_MAX
             or (quotas is not None and (quotas.children or parent is quotas))
-            or path in nodes
+            or nodes.get(path) is not None
             or paths.fault_of(path)
         ):
             return None
@@ -158,7 +158,8 @@ class ShortWays:
             or (quotas is not None and quotas.children)
         ):
             return None
-        parent = nodes[path[: path.rfind("/")] or paths.ROOT]
+        parent = nodes.get(path[: path.rfind("/")] or paths.ROOT)
+        assert parent is not None, "every node but the root has one"
         children = parent.children
         if parent.acl is not None or children is None:
             return None

@@ -8,10 +8,11 @@ of soft ones the stats tell, and a node says in its log where they are exceeded.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from coordsvc.base import paths
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 QUOTA: Final = "/zookeeper/quota"
@@ -39,7 +40,7 @@ class Limits(NamedTuple):
     data_bytes: int
 
 
-def is_in_use(nodes: Mapping[str, Znode]) -> bool:
+def is_in_use(nodes: NodeTable) -> bool:
     """Tell whether there can be any quota at all."""
     top = nodes.get(QUOTA)
     return top is not None and top.children is not None
@@ -52,7 +53,7 @@ def watched_by(path: str) -> str | None:
     return None
 
 
-def stats_path_for(nodes: Mapping[str, Znode], path: str) -> str | None:
+def stats_path_for(nodes: NodeTable, path: str) -> str | None:
     """Return the path of the stats that a change of the node at `path` changes; None if none.
 
     A quota is in force when both its limits and its stats are there.
@@ -65,7 +66,7 @@ def stats_path_for(nodes: Mapping[str, Znode], path: str) -> str | None:
     return None
 
 
-def usage_of(nodes: Mapping[str, Znode], path: str) -> Usage:
+def usage_of(nodes: NodeTable, path: str) -> Usage:
     """Count a subtree; it may be empty."""
     count = size = 0
     to_visit = [path] if path in nodes else []
@@ -83,7 +84,7 @@ def usage_in(stats: Znode) -> Usage:
     return Usage(numbers.get("count", 0), numbers.get("bytes", 0))
 
 
-def is_exceeded(nodes: Mapping[str, Znode], path: str, *, count: int, data_bytes: int) -> bool:
+def is_exceeded(nodes: NodeTable, path: str, *, count: int, data_bytes: int) -> bool:
     """Tell whether a hard limit forbids so many more nodes and bytes at `path`.
 
     What shrinks or stays is never forbidden.
@@ -98,7 +99,7 @@ def is_exceeded(nodes: Mapping[str, Znode], path: str, *, count: int, data_bytes
     return too_many or too_large
 
 
-def soft_excess(nodes: Mapping[str, Znode]) -> Iterator[tuple[str, str]]:
+def soft_excess(nodes: NodeTable) -> Iterator[tuple[str, str]]:
     """Yield each path whose subtree holds more than its soft limits allow, and how much."""
     to_visit = [QUOTA] if QUOTA in nodes else []
     while to_visit:

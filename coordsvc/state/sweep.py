@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
 
 from coordsvc.base.paths import ROOT
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 K = TypeVar("K")
@@ -58,7 +59,7 @@ class TreeSweep:
     __slots__ = ("_encode", "_nodes", "_saved", "_to_walk", "number")
 
     def __init__(
-        self, nodes: dict[str, Znode], number: int, encode: Callable[[str, Znode], bytes]
+        self, nodes: NodeTable, number: int, encode: Callable[[str, Znode], bytes]
     ) -> None:
         self.number = number
         self._nodes = nodes

@@ -19,6 +19,7 @@ from coordsvc.state import acl as acls
 from coordsvc.state import quota, versions
 from coordsvc.state.acl import Acl
 from coordsvc.state.events import Event
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.sweep import TreeSweep
 from coordsvc.state.turn import Outcome, Turn
 from coordsvc.state.znode import Numbers, Znode
@@ -33,7 +34,7 @@ class Tree:
     """All nodes by path. The root always exists."""
 
     def __init__(self) -> None:
-        self.nodes: dict[str, Znode] = {paths.ROOT: Znode(b"", 0, 0)}
+        self.nodes = NodeTable({paths.ROOT: Znode(b"", 0, 0)})
         self.sweep: TreeSweep | None = None
         """Set while a snapshot is being read out."""
         self._sweeps = 0
@@ -46,7 +47,7 @@ class Tree:
 
     def __len__(self) -> int:
         """Return the number of nodes, the root included."""
-        return len(self.nodes)
+        return self.nodes.count
 
     # Operations.
 
@@ -267,7 +268,7 @@ class Tree:
             KeyError: a node has no parent among them.
 
         """
-        self.nodes = rows
+        self.nodes = NodeTable(rows)
         above, parent = "", rows[paths.ROOT]
         for path in rows:
             if path != paths.ROOT:
@@ -319,8 +320,8 @@ class Tree:
             self.nodes, path, count=count, data_bytes=data_bytes
         ):
             return codes.QUOTA_EXCEEDED, None
-        if self.version >= 2 and len(self.nodes) + count > limits.NODES_MAX:
-            return codes.TOO_MANY, f"there are {len(self.nodes)} nodes, of {limits.NODES_MAX}"
+        if self.version >= 2 and self.nodes.count + count > limits.NODES_MAX:
+            return codes.TOO_MANY, f"there are {self.nodes.count} nodes, of {limits.NODES_MAX}"
         return None
 
     def _missing_above(self, path: str) -> tuple[list[str], Znode]:

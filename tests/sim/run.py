@@ -211,6 +211,7 @@ class Run:
             mock.patch.object(limits, "PASSED_ON_BYTES_MAX", chunk // 8),
             mock.patch.object(limits, "HISTORY_EVENTS_MAX", events),
             mock.patch.object(limits, "EPHEMERALS_AT_ONCE_MAX", 1 + events // 200),
+            mock.patch.object(limits, "NODES_UNSHARDED_MAX", 1 + events // 100),
             mock.patch.object(checkpoints, "CHECKPOINT_EVERY", CHECKPOINT_EVERY),
         ):
             yield

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Final, Protocol
 
 from coordsvc.base import limits
@@ -11,7 +10,7 @@ from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import HEADER, JuteError
 from coordsvc.protocols.zookeeper.reads import path_and_watch
-from coordsvc.state.znode import Znode
+from coordsvc.state.node_table import NodeTable
 
 SHORT_BYTES: Final = 4 * limits.KIB
 """No more data than this does not wait for long answers."""
@@ -37,7 +36,7 @@ def waits_for_room(hall: ZooKeeperHall, talk: Resuming, request: object) -> bool
     return True
 
 
-def _is_long(frame: bytes, nodes: Mapping[str, Znode]) -> bool:
+def _is_long(frame: bytes, nodes: NodeTable) -> bool:
     op: int = HEADER.unpack_from(frame)[1]
     if op not in _OF_A_NODE:
         return op == numbers.MULTI_READ

@@ -8,7 +8,6 @@ room, or whose answers would be long.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits
@@ -18,7 +17,7 @@ from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.reads import PLAIN_READS
 from coordsvc.protocols.zookeeper.surveys import SURVEYS
 from coordsvc.protocols.zookeeper.writes import Write
-from coordsvc.state.znode import Znode
+from coordsvc.state.node_table import NodeTable
 
 AHEAD_BYTES_MAX: Final = 8 * limits.MIB
 """Of requests in line; what comes behind is not looked at before."""
@@ -86,7 +85,7 @@ class Line:
         self.waiting.append(later)
         self.laters += 1
 
-    def add_read(self, op: int, frame: bytes, nodes: Mapping[str, Znode]) -> None:
+    def add_read(self, op: int, frame: bytes, nodes: NodeTable) -> None:
         """Take a frame that is answered from the local state; something is before it."""
         self.waiting.append(frame)
         self.ahead_bytes += len(frame)

@@ -8,7 +8,6 @@ take, also what is malformed, goes the general way. `test_shortcuts.py` holds th
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from struct import Struct
 from typing import Final
 
@@ -23,8 +22,8 @@ from coordsvc.protocols.zookeeper.jute import (
     count_of,
     pack_string,
 )
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.special import CONFIG
-from coordsvc.state.znode import Znode
 
 OPEN_ACL: Final = b"\0\0\0\x01\0\0\0\x1f\0\0\0\x05world\0\0\0\x06anyone"
 _KINDS: Final = {
@@ -66,7 +65,7 @@ def plain_step(op: int, frame: bytes) -> list[Value] | None:
     return [ops.CREATE, path, frame[data_at:data_end], kind[0], kind[1], False, 0, []]
 
 
-def data_reply(xid: int, zxid: Index, frame: bytes, nodes: Mapping[str, Znode]) -> bytes | None:
+def data_reply(xid: int, zxid: Index, frame: bytes, nodes: NodeTable) -> bytes | None:
     """Return the frame of the reply to a getData; None if it must go the general way."""
     path_end = 12 + int.from_bytes(frame[8:12], "big")
     if path_end >= len(frame) or frame[path_end]:

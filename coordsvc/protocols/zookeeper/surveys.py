@@ -8,7 +8,7 @@ not, as in ZooKeeper.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Final, Protocol
 
 from coordsvc.base.ids import SessionId
@@ -19,6 +19,7 @@ from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.reads import ReadError, node_at
 from coordsvc.state.acl import Who
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 NODES_PER_TURN: Final = 10_000
@@ -79,7 +80,7 @@ def _carry_out(steps: Iterator[int | bytes], asker: Asker, later: Later) -> Iter
             yield step
 
 
-def _count_below(nodes: Mapping[str, Znode], top: Znode) -> Iterator[int | bytes]:
+def _count_below(nodes: NodeTable, top: Znode) -> Iterator[int | bytes]:
     """Count all descendants of a node."""
     count = seen = 0
     to_visit = list(top.children or ())

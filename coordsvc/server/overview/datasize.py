@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable
 from itertools import islice
 from typing import Final
 
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 AT_ONCE: Final = 20_000
@@ -16,9 +17,9 @@ AT_ONCE: Final = 20_000
 FRESH_S: Final = 30.0
 
 
-def size_of(nodes: Mapping[str, Znode]) -> int:
+def size_of(nodes: Iterable[tuple[str, Znode]]) -> int:
     """Return the bytes of all paths and data."""
-    return sum(len(path) + len(node.data or b"") for path, node in nodes.items())
+    return sum(len(path) + len(node.data or b"") for path, node in nodes)
 
 
 class DataSize:
@@ -36,24 +37,25 @@ class DataSize:
         """Return the size; count anew in the background if it is time to."""
         nodes = machine.tree.nodes
         if len(nodes) <= AT_ONCE:
-            self._known = size_of(nodes)
+            self._known = size_of(nodes.items())
             return self._known
         if not self._known:
-            self._known = size_of(dict(islice(nodes.items(), AT_ONCE))) * len(nodes) // AT_ONCE
+            self._known = size_of(islice(nodes.items(), AT_ONCE)) * len(nodes) // AT_ONCE
         running = self._task is not None and not self._task.done()
         if not running and time.monotonic() - self._counted_at >= FRESH_S:
             self._task = asyncio.get_running_loop().create_task(self._count(nodes))
         return self._known
 
-    async def _count(self, nodes: Mapping[str, Znode]) -> None:
-        paths = list(nodes)
+    async def _count(self, nodes: NodeTable) -> None:
         total = 0
-        for at in range(0, len(paths), AT_ONCE):
-            for path in paths[at : at + AT_ONCE]:
-                node = nodes.get(path)
-                if node is not None:
-                    total += len(path) + len(node.data or b"")
-            await asyncio.sleep(0)
+        for part in nodes.parts():
+            paths = list(part)
+            for at in range(0, len(paths), AT_ONCE):
+                for path in paths[at : at + AT_ONCE]:
+                    node = part.get(path)
+                    if node is not None:
+                        total += len(path) + len(node.data or b"")
+                await asyncio.sleep(0)
         self._known = total
         self._counted_at = time.monotonic()
 

@@ -81,7 +81,7 @@ def test_a_sample_has_in_its_image_what_its_version_brought():
     machine = StateMachine.restore(checker.feed(content))
     nodes = machine.tree.nodes
     assert machine.version == 2
-    assert any(node.acl for node in nodes.values())
+    assert any(nodes[path].acl for path in nodes)
     assert any(event.acl for event in machine.history.events)
     assert quota.is_in_use(nodes)
     assert any(session.replies.era for session in machine.sessions.by_id.values())

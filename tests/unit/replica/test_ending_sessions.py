@@ -14,7 +14,7 @@ def _few(monkeypatch):
 
 
 def owned(cluster, at):
-    return [node.owner for node in cluster[at].machine.tree.nodes.values() if node.owner]
+    return [node.owner for _, node in cluster[at].machine.tree.nodes.items() if node.owner]
 
 
 def owner(cluster, at, count=9):

@@ -122,7 +122,8 @@ def test_a_watcher_of_a_wrong_state_is_told_to_read_again():
     wire = Wire(cluster, watcher, victim)
     assert watcher.told == ["started"]
     nodes = cluster[victim].machine.tree.nodes
-    nodes["/y"] = nodes.pop("/x")  # a bit flips in its memory
+    nodes["/y"] = nodes["/x"]  # a bit flips in its memory
+    del nodes["/x"]
     writer.do(ops.SET, "/x", b"missed", -1, [])
     while watcher.farewell is None:  # until members compare their states
         for number in range(CHECKPOINT_EVERY // 20):

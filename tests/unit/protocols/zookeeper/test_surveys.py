@@ -15,7 +15,8 @@ def crowd(house, guest):
     guest.create("/n")
     nodes = house.machine.tree.nodes
     nodes["/n"].children = dict.fromkeys(f"/n/{number}" for number in range(CHILDREN))
-    nodes.update((path, Znode(b"", 1, 1)) for path in nodes["/n"].children)
+    for path in nodes["/n"].children:
+        nodes[path] = Znode(b"", 1, 1)
     return nodes
 
 

@@ -2,6 +2,7 @@ import asyncio
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.server.overview import datasize
 from coordsvc.server.overview.datasize import DataSize, size_of
 from coordsvc.state.machine import StateMachine
@@ -17,21 +18,22 @@ def machine_with(count):
 
 async def test_a_small_state_is_counted_on_the_spot():
     machine = machine_with(3)
-    assert DataSize().of(machine) == size_of(machine.tree.nodes) == 1 + 3 * 2 + 2 * 5
+    assert DataSize().of(machine) == size_of(machine.tree.nodes.items()) == 1 + 3 * 2 + 2 * 5
 
 
 async def test_a_large_one_is_counted_beside_the_service(monkeypatch):
     monkeypatch.setattr(datasize, "AT_ONCE", 10)
+    monkeypatch.setattr(limits, "NODES_UNSHARDED_MAX", 50)
     machine, size = machine_with(95), DataSize()
     estimate = size.of(machine)
-    assert estimate == pytest.approx(size_of(machine.tree.nodes), rel=0.3)
+    assert estimate == pytest.approx(size_of(machine.tree.nodes.items()), rel=0.3)
     del machine.tree.nodes["/7"]
     while size.of(machine) == estimate:
         await asyncio.sleep(0)
-    assert size.of(machine) == size_of(machine.tree.nodes)
+    assert size.of(machine) == size_of(machine.tree.nodes.items())
     machine.tree.nodes["/new"] = Znode(b"", 1, 1)
     before = size.of(machine)
-    assert before < size_of(machine.tree.nodes), "what was counted is fresh for a while"
+    assert before < size_of(machine.tree.nodes.items()), "what was counted is fresh for a while"
     await size.close()
 
 
