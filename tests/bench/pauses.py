@@ -2,6 +2,7 @@
 
 One thing after the other is done to it, while two clients of this process read and write at the
 leader. Their times include waiting for a core and behind the load; the collector's is its CPU.
+Beside them one only sleeps: where it has waited as long as they, the whole machine stood still.
 """
 
 from __future__ import annotations
@@ -48,6 +49,7 @@ class Seen(NamedTuple):
 
     slowest_read_ms: float
     slowest_write_ms: float
+    longest_sleep_ms: float
     leader_bytes: int
     growth: float
     """The most that a node's memory has grown, as a share of what it was."""
@@ -63,6 +65,15 @@ async def _slowest_ms(ask: Callable[[], Awaitable[object]], doing: asyncio.Task[
     return slowest_s * 1000
 
 
+async def _longest_sleep_ms(doing: asyncio.Task[object]) -> float:
+    longest_s = 0.0
+    while not doing.done():
+        began = time.perf_counter()
+        await asyncio.sleep(PROBE_PAUSE_S)
+        longest_s = max(longest_s, time.perf_counter() - began)
+    return longest_s * 1000
+
+
 async def _most_bytes(pids: list[int], doing: asyncio.Task[object]) -> dict[int, int]:
     most = dict.fromkeys(pids, 0)
     while not doing.done():
@@ -75,13 +86,15 @@ async def _probe(leader: int, pids: list[int], door: str, step: Callable[[], obj
     before = {pid: proc.rss_bytes(pid) for pid in pids}
     async with connect(door) as reader, connect(door) as writer:
         doing = asyncio.create_task(asyncio.to_thread(step))
-        read_ms, write_ms, most = await asyncio.gather(
+        read_ms, write_ms, sleep_ms, most = await asyncio.gather(
             _slowest_ms(partial(reader.get, key(0), consistency="stale"), doing),
             _slowest_ms(partial(writer.put, key(0), bytes(workloads.VALUE_BYTES)), doing),
+            _longest_sleep_ms(doing),
             _most_bytes(pids, doing),
         )
         await doing
-    return Seen(read_ms, write_ms, most[leader], max(most[pid] / before[pid] for pid in pids) - 1)
+    growth = max(most[pid] / before[pid] for pid in pids) - 1
+    return Seen(read_ms, write_ms, sleep_ms, most[leader], growth)
 
 
 def _take_snapshot(nodes: Nodes, name: str) -> None:
@@ -144,11 +157,19 @@ def _verdict(what: str, figure: float, aim: float) -> str:
 
 def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
     print_table(
-        ("step", "longest GC so far, ms", "slowest read, ms", "write, ms", "leader, MiB"),
+        (
+            "step",
+            "longest GC so far, ms",
+            "slowest read, ms",
+            "write, ms",
+            "sleep, ms",
+            "leader, MiB",
+        ),
         (
             [
                 name,
                 *(f"{ms:.1f}" for ms in (gc_ms[name], it.slowest_read_ms, it.slowest_write_ms)),
+                f"{it.longest_sleep_ms:.1f}",
                 str(it.leader_bytes // MIB),
             ]
             for name, it in seen.items()
