@@ -19,7 +19,7 @@ from tests.bench.figures import print_table
 from tests.bench.generator import LoadGenerator
 from tests.bench.memory import TREE
 from tests.bench.nodes import Nodes
-from tests.bench.workloads import Loop, fill, fill_keys, run_loop
+from tests.bench.workloads import Loop, fill, fill_keys, renew_keys, run_loop
 
 FLAT = 1.2
 """The large cluster may spend so many times what the small one does."""
@@ -43,9 +43,10 @@ class Side:
     holder: LoadGenerator
 
     def fill(self, template: str, first: int, count: int) -> None:
-        """Create nodes `first` to `count`."""
+        """Create nodes `first` to `count`, and behind them those that the probe writes."""
         if count > first:
             fill(self.generator, self.nodes, template, first=first, count=count)
+        renew_keys(self.generator, self.nodes)
 
     def hold(self, what: str, count: int) -> None:
         """Hold so many sessions or watches."""

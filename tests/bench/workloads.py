@@ -16,6 +16,7 @@ WARM_S = 0.25
 REQUESTS_PER_OPERATION = {"write": 1, "churn": 1, "lock": 2}
 """How many durable requests an operation has; those not named are reads."""
 
+KEY = "/bench/key{number:06d}"
 TITLES = {
     "write": "durable write",
     "churn": "create + delete",
@@ -77,7 +78,13 @@ def both_ways() -> list[Loop]:
 
 def fill_keys(generator: LoadGenerator, nodes: Nodes) -> None:
     """Create the keys that loops write and read."""
-    fill(generator, nodes, "/bench/key{number:06d}", count=KEYS)
+    fill(generator, nodes, KEY, count=KEYS)
+
+
+def renew_keys(generator: LoadGenerator, nodes: Nodes) -> None:
+    """Make those keys the latest nodes: in a large tree they are found less quickly."""
+    shape = {"template": KEY, "first": 0, "last": KEYS, "fan": KEYS, "value_bytes": VALUE_BYTES}
+    generator.run("replace_nodes", addresses=[nodes.door("leader")], **shape)
 
 
 def fill(
