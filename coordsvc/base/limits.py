@@ -34,7 +34,7 @@ CHANGES_WITH_PARENTS_MAX: Final = 10_000  # no missing parent is made by an entr
 
 # The tree.
 NODES_MAX: Final = 10_000_000  # some 5 GB of memory with small data, and minutes to start
-NODES_UNSHARDED_MAX = 40_000  # a dict of so many is enlarged in a few milliseconds
+NODES_UNSHARDED_MAX = 1_250_000  # a dict of so many is enlarged in a fraction of a second
 
 # Sessions.
 SESSION_TIMEOUT_MS_MIN: Final = 1_000

@@ -1,12 +1,12 @@
 """Node table: all nodes by path, in dicts that are enlarged one at a time.
 
-Python enlarges a dict in one go, whenever it is full of keys or of the places of deleted ones. One
-dict of all nodes held every member at the same entry: for 0.1 s with a million, and for as long as
-the election timeout with ten million.
+Python enlarges a dict in one go, whenever it is full of keys or of the places of deleted ones, and
+all members do at the same entry. With ten million nodes that outlasts the election timeout.
 
-So the first dict takes no more once it has `limits.NODES_UNSHARDED_MAX`, and later nodes go to
-shards. A small tree pays nothing for that. Nor does a start: all nodes of a snapshot stay in the
-first dict, since putting them into shards makes loading a fifth to a half longer.
+So the first dict takes no more once it has `limits.NODES_UNSHARDED_MAX`: later nodes go to shards,
+and each takes an old one along, as it is dear to look in both. The bound is high because a write
+costs the leader an eighth more in shards. All nodes of a snapshot begin in the first dict: to put
+them into shards makes a start a fifth to a half longer.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from coordsvc.state.znode import Znode
 Part: TypeAlias = dict[str, Znode]
 
 SHARD_MASK: Final = 255
-"""With `limits.NODES_MAX` nodes a shard is as large as the first dict gets."""
+"""With `limits.NODES_MAX` nodes a shard has 40,000, and is enlarged in a few milliseconds."""
 
 
 def _find(first: Part, shards: list[Part], path: str) -> Znode | None:
-    return first.get(path) or shards[hash(path) & SHARD_MASK].get(path)
+    return shards[hash(path) & SHARD_MASK].get(path) or first.get(path)
 
 
 class NodeTable:
@@ -61,9 +61,7 @@ class NodeTable:
         """Put `node` at `path`, in the place of any other."""
         part = self._first
         if (self._shards or self.count >= limits.NODES_UNSHARDED_MAX) and path not in part:
-            if not self._shards:
-                self._shards = [{} for _ in range(SHARD_MASK + 1)]
-                self.get = partial(_find, part, self._shards)  # a bound method would be a cycle
+            self._move_one()
             part = self._shards[hash(path) & SHARD_MASK]
         if path not in part:
             self.count += 1
@@ -88,3 +86,15 @@ class NodeTable:
     def items(self) -> Iterator[tuple[str, Znode]]:
         """Return all paths with their nodes; none may come or go meanwhile."""
         return chain.from_iterable([part.items() for part in self.parts()])
+
+    def _move_one(self) -> None:
+        """Move a node of the first dict to the shards, which are made if this is the first."""
+        first = self._first
+        if not self._shards:
+            self._shards = [{} for _ in range(SHARD_MASK + 1)]
+            self.get = partial(_find, first, self._shards)  # a bound method would be a cycle
+        if first:
+            path, node = first.popitem()
+            self._shards[hash(path) & SHARD_MASK][path] = node
+        else:
+            first.clear()  # only this gives its room back

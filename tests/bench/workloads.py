@@ -82,7 +82,7 @@ def fill_keys(generator: LoadGenerator, nodes: Nodes) -> None:
 
 
 def renew_keys(generator: LoadGenerator, nodes: Nodes) -> None:
-    """Make those keys the latest nodes: in a large tree they are found less quickly."""
+    """Make those keys the latest nodes: in a large table the earliest are found most quickly."""
     shape = {"template": KEY, "first": 0, "last": KEYS, "fan": KEYS, "value_bytes": VALUE_BYTES}
     generator.run("replace_nodes", addresses=[nodes.door("leader")], **shape)
 

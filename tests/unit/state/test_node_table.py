@@ -1,4 +1,5 @@
 import gc
+import sys
 import tracemalloc
 from unittest import mock
 
@@ -63,8 +64,8 @@ def test_no_new_node_makes_it_move_many_others(monkeypatch, template, loaded):
     assert most < whole / 20
 
 
-def test_a_shard_of_the_largest_tree_is_no_larger_than_the_first_dict():
-    assert limits.NODES_MAX / (SHARD_MASK + 1) <= limits.NODES_UNSHARDED_MAX
+def test_a_shard_of_the_largest_tree_is_small():
+    assert limits.NODES_MAX / (SHARD_MASK + 1) <= 40_000
 
 
 def test_one_with_shards_goes_without_the_collector(monkeypatch):
@@ -74,3 +75,14 @@ def test_one_with_shards_goes_without_the_collector(monkeypatch):
     gc.collect()
     del table
     assert gc.collect() == 0
+
+
+def test_the_first_dict_is_empty_and_small_when_as_many_have_come_as_were_loaded(monkeypatch):
+    monkeypatch.setattr(limits, "NODES_UNSHARDED_MAX", 10)
+    node = Znode(b"", 1, 1)
+    first = {f"/old{number}": node for number in range(1_000)}
+    table = NodeTable(first)
+    for number in range(1_001):
+        table[f"/new{number}"] = node
+    assert (len(table), len(first)) == (2_001, 0)
+    assert sys.getsizeof(first) < 1_000
