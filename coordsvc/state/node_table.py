@@ -1,7 +1,7 @@
 """Node table: all nodes by path, in dicts that are enlarged one at a time.
 
 Python enlarges a dict in one go, whenever it is full of keys or of the places of deleted ones, and
-all members do at the same entry. With ten million nodes that outlasts the election timeout.
+all members do at the same entry. With six million nodes that takes 0.7 s, near an election timeout.
 
 So the first dict takes no more once it has `limits.NODES_UNSHARDED_MAX`: later nodes go to shards,
 and each takes an old one along, as it is dear to look in both. The bound is high because a write

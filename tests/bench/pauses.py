@@ -2,7 +2,7 @@
 
 One thing after the other is done to it, while two clients of this process read and write at the
 leader. Their times include waiting for a core and behind the load; the collector's is its CPU.
-Beside them one only sleeps: where it has waited as long as they, the whole machine stood still.
+Beside them one only sleeps: when that takes long, it was the machine that stood still.
 """
 
 from __future__ import annotations
