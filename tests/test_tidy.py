@@ -77,28 +77,11 @@ def is_set(node):
     )
 
 
-def choices_of_shards(tree):
-    """Yield the calls in `shards[hash(path) & SHARD_MASK]`: they do what a dict does inside."""
-    for node in ast.walk(tree):
-        match node:
-            case ast.Subscript(
-                slice=ast.BinOp(
-                    ast.Call(func=ast.Name("hash")) as call, ast.BitAnd(), ast.Name("SHARD_MASK")
-                )
-            ):
-                yield call
-            case _:
-                pass
-
-
 def impurities(tree):
     """Yield what a pure room must not do: (line, what)."""
-    harmless = set(choices_of_shards(tree))
     for node in ast.walk(tree):
         match node:
-            case ast.Call(func=ast.Name(id=name)) if (
-                name in FORBIDDEN_CALLS and node not in harmless
-            ):
+            case ast.Call(func=ast.Name(id=name)) if name in FORBIDDEN_CALLS:
                 yield node.lineno, f"{name}()"
             case ast.Await() | ast.AsyncFunctionDef() | ast.AsyncFor() | ast.AsyncWith():
                 yield node.lineno, type(node).__name__
@@ -119,8 +102,6 @@ def test_a_pure_room_does_nothing_outside_itself(file):
         "print(1)",
         "open('x')",
         "hash('x')",
-        "number = hash('x') & SHARD_MASK",
-        "members[hash('x') & 1]",
         "async def f(): pass",
         "for each in {1, 2}: pass",
         "[each for each in set(x)]",

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
 from typing import Final, TypeAlias
+from zlib import crc32
 
 from coordsvc.base import limits
 from coordsvc.state.znode import Znode
@@ -25,19 +26,23 @@ SHARD_MASK: Final = 255
 """With `limits.NODES_MAX` nodes a shard has 40,000, and is enlarged in a few milliseconds."""
 
 
+def _shard_of(path: str) -> int:
+    return crc32(path.encode("utf-8", "replace")) & SHARD_MASK
+
+
 def _find(first: Part, shards: list[Part], path: str) -> Znode | None:
-    return shards[hash(path) & SHARD_MASK].get(path) or first.get(path)
+    return shards[_shard_of(path)].get(path) or first.get(path)
 
 
 class NodeTable:
-    """What the tree needs of a dict. Its order can be another one in each process."""
+    """What the tree needs of a dict. While it has no shards, the short ways change `first`."""
 
-    __slots__ = ("_first", "_shards", "count", "get")
+    __slots__ = ("count", "first", "get", "shards")
 
     def __init__(self, first: Part) -> None:
         """Take `first` over."""
-        self._first = first
-        self._shards: list[Part] = []
+        self.first = first
+        self.shards: list[Part] = []
         self.count = len(first)
         self.get: Callable[[str], Znode | None] = first.get
         """Returns the node at a path, or None. No method: each request would pay for its call."""
@@ -59,25 +64,25 @@ class NodeTable:
 
     def __setitem__(self, path: str, node: Znode) -> None:
         """Put `node` at `path`, in the place of any other."""
-        part = self._first
-        if (self._shards or self.count >= limits.NODES_UNSHARDED_MAX) and path not in part:
+        part = self.first
+        if (self.shards or self.count >= limits.NODES_UNSHARDED_MAX) and path not in part:
             self._move_one()
-            part = self._shards[hash(path) & SHARD_MASK]
+            part = self.shards[_shard_of(path)]
         if path not in part:
             self.count += 1
         part[path] = node
 
     def __delitem__(self, path: str) -> None:
         """Take the node at `path` out; KeyError if there is none."""
-        part = self._first
-        if self._shards and path not in part:
-            part = self._shards[hash(path) & SHARD_MASK]
+        part = self.first
+        if self.shards and path not in part:
+            part = self.shards[_shard_of(path)]
         del part[path]
         self.count -= 1
 
     def parts(self) -> list[Part]:
         """Return the dicts, to be read only."""
-        return [self._first, *self._shards]
+        return [self.first, *self.shards]
 
     def __iter__(self) -> Iterator[str]:
         """Return all paths; none may come or go meanwhile."""
@@ -89,12 +94,12 @@ class NodeTable:
 
     def _move_one(self) -> None:
         """Move a node of the first dict to the shards, which are made if this is the first."""
-        first = self._first
-        if not self._shards:
-            self._shards = [{} for _ in range(SHARD_MASK + 1)]
-            self.get = partial(_find, first, self._shards)  # a bound method would be a cycle
+        first = self.first
+        if not self.shards:
+            self.shards = [{} for _ in range(SHARD_MASK + 1)]
+            self.get = partial(_find, first, self.shards)  # a bound method would be a cycle
         if first:
             path, node = first.popitem()
-            self._shards[hash(path) & SHARD_MASK][path] = node
+            self.shards[_shard_of(path)][path] = node
         else:
             first.clear()  # only this gives its room back

@@ -94,7 +94,12 @@ class ShortWays:
         ):
             return None
         owner = session.id if kind else 0
-        nodes[path] = Znode(data, index, time_ms, kind, owner)
+        node = Znode(data, index, time_ms, kind, owner)
+        if nodes.shards or nodes.count >= limits.NODES_UNSHARDED_MAX:
+            nodes[path] = node
+        else:
+            nodes.first[path] = node
+            nodes.count += 1
         parent.creates += 1
         parent.pzxid = index
         if parent.children is None:
@@ -164,7 +169,11 @@ class ShortWays:
         if parent.acl is not None or children is None:
             return None
         event = Event(ops.DELETED, path, index, node.stat(), node.data)
-        del nodes[path]
+        if nodes.shards:
+            del nodes[path]
+        else:
+            del nodes.first[path]
+            nodes.count -= 1
         del children[path]
         if not children:
             parent.children = None

@@ -132,7 +132,7 @@ def create_and_delete(group: Group, path: str, done: Done) -> None:
     mutate(ops.CREATE, (f"{path}-x", VALUE, ops.PERSISTENT, False, False, 0, ()), created)
 
 
-@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 101), (create_and_delete, 119)])
+@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 101), (create_and_delete, 113)])
 def test_a_pair_of_writes_takes_few_calls_in_all(
     pair: Callable[[Group, str, Done], None], most: int
 ) -> None:

@@ -245,6 +245,19 @@ def test_the_short_ways_are_taken(monkeypatch, version):
     assert "/n" not in machine.tree.nodes
 
 
+@pytest.mark.parametrize("unsharded_max", [2, 100])
+def test_the_short_ways_keep_to_the_table_of_nodes(monkeypatch, cell, unsharded_max):
+    monkeypatch.setattr(limits, "NODES_UNSHARDED_MAX", unsharded_max)
+    session = cell.open()
+    for number in range(8):
+        cell.create(session, f"/{number}")
+    for number in range(5):
+        assert cell.delete(session, f"/{number}").code == codes.OK
+    nodes = cell.machine.tree.nodes
+    assert (sorted(nodes), len(nodes)) == (["/", "/5", "/6", "/7"], 4)
+    assert len(nodes.first) == (0 if unsharded_max == 2 else 4)
+
+
 def test_a_lock_that_a_container_carries_keeps_it():
     machine = opened()
     box = (ops.CREATE, "/box", b"", ops.CONTAINER, False, False, 0, [])
