@@ -270,6 +270,14 @@ class Members:
                 return each
         raise AssertionError(f"membership at {index} is forgotten: {self._past}")
 
+    def committed(self, commit: Index) -> tuple[Index, Membership]:
+        """Return the latest membership that is known to be committed, and where it stands.
+
+        None is proposed before the one before it is committed: that tells more than `commit` does
+        after a restart.
+        """
+        return self.standing(max(commit, self.index - 1))
+
     def _settle(self) -> None:
         assert self._past, "a truncation never reaches the snapshot"
         self.index, self.current = self._past[-1]

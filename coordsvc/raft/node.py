@@ -114,8 +114,13 @@ class RaftNode:
 
     @property
     def committed_membership(self) -> Membership:
-        """The latest membership that is decided."""
-        return self._core.members.at(self._core.commit)
+        """The latest membership that is known to be decided."""
+        return self._core.members.committed(self._core.commit)[1]
+
+    @property
+    def committed_membership_index(self) -> Index:
+        """Where in the log that one stands."""
+        return self._core.members.committed(self._core.commit)[0]
 
     @property
     def commit(self) -> Index:

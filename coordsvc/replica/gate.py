@@ -3,19 +3,20 @@
 A member is known by its name and by the number of its data folder. One that comes with another
 folder has forgotten its votes and what it acknowledged: to take it for the old one could elect a
 leader without what is committed. It is turned away and told so; as is whoever is not a member
-any more. Whoever knows a later membership than this replica is let in: it may be this replica
-that is behind.
+any more. Whoever knows the membership better than this replica (`knowledge`) is let in: it may be
+this replica that is behind.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from coordsvc.base.ids import Index, Millis, NodeId
+from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Logger
 from coordsvc.raft.membership import is_sole_voter, is_voter, members_of
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftNode
+from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
 
 
@@ -30,6 +31,10 @@ class Greeting:
     """Members in that membership whose data folder no leader has met yet."""
     sticky_ms: Millis = 0
     """For how long a leader's lease may count on it."""
+    committed: Index = 0
+    """Of the latest membership that it knows to be committed."""
+    last_term: Term = 0
+    """Of the last entry of its log."""
 
     @property
     def waits_to_be_added(self) -> bool:
@@ -40,34 +45,61 @@ class Greeting:
 class Gate:
     """Decides about links, by the membership in force."""
 
-    __slots__ = ("_log", "_met", "_own", "_raft", "dismissal")
+    __slots__ = ("_best", "_dismisser", "_linked", "_log", "_own", "_raft", "dismissal")
 
     def __init__(self, own: MemberInfo, raft: RaftNode, log: Logger) -> None:
         self._own = own
         self._raft = raft
         self._log = log
-        self._met: Index = 0
-        """Of the latest membership that anybody who greeted knew."""
+        self._linked: dict[NodeId, Knowledge] = {}
+        """What those knew, when they greeted, to whom a link stands."""
+        self._best = Knowledge()
+        """The best that anybody who greeted knew."""
+        self._dismisser = Knowledge()
+        """What the sender of `dismissal` knew."""
         self.dismissal: Dismissal | None = None
         """Why this replica was turned away, if it was."""
 
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""
-        membership = self._raft.membership
-        unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
-        return Greeting(self._own, self._raft.membership_index, tuple(unmet), self._raft.sticky_ms)
+        own = self._knowledge()
+        return Greeting(
+            self._own, own.index, self._unmet(), self._raft.sticky_ms, own.committed, own.last_term
+        )
+
+    def _unmet(self) -> tuple[NodeId, ...]:
+        held = self._raft.membership
+        return tuple(name for name in members_of(held) if not held.info_of(name).identity)
+
+    def _knowledge(self) -> Knowledge:
+        raft = self._raft
+        last_term = raft.term_at(raft.last_index)
+        return Knowledge(raft.membership_index, raft.committed_membership_index, last_term)
+
+    def _knowledge_of(self, greeting: Greeting) -> Knowledge:
+        """Return what the sender knows.
+
+        Two logs that have not noted each other's folder may be of two clusters, one of them formed
+        by empty nodes. Their terms say nothing of one another.
+        """
+        are_strangers = self._raft.membership_index and (
+            self._own.name in greeting.unmet or greeting.info.name in self._unmet()
+        )
+        last_term = 0 if are_strangers else greeting.last_term
+        return Knowledge(greeting.index, greeting.committed, last_term)
 
     def refusal_of(self, greeting: Greeting) -> Dismissal | None:
         """Return why a link to this member is not wanted; None if it is."""
         index, info = self._raft.membership_index, greeting.info
         known = self._membership_of(info.name)
+        knows_better = self._knowledge_of(greeting).supersedes(self._knowledge())
         if greeting.index > index and self._is_of_another_history(greeting):
             return Dismissal(
                 index,
                 f"{info.name} is of another cluster with the same name. One of the two was formed"
                 " by empty nodes: stop those, empty their folders, and start them with --join",
             )
-        if greeting.index > index or not members_of(self._raft.membership):
+        if (knows_better and greeting.index != index) or not members_of(self._raft.membership):
             return None
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
@@ -103,21 +135,40 @@ class Gate:
         return None
 
     def met(self, greeting: Greeting) -> None:
-        """Take part again, if somebody who knows of a later membership has a link with us."""
-        self._met = max(self._met, greeting.index)
-        if self.dismissal is not None and greeting.index > self.dismissal.index:
-            self._log.info("taken in again", peer=greeting.info.name, index=greeting.index)
+        """Take part again, if somebody who knows better has a link with us."""
+        peer = greeting.info.name
+        self._linked[peer] = self._knowledge_of(greeting)
+        self._wanted_by(peer, self._linked[peer])
+
+    def parted(self, peer: NodeId) -> None:
+        """Forget what `peer` knew: the link is gone."""
+        self._linked.pop(peer, None)
+
+    def led_by(self, peer: NodeId, term: Term) -> None:
+        """Take a heartbeat for a new greeting: `peer` may have been elected since the last."""
+        if peer in self._linked:
+            self._wanted_by(peer, replace(self._linked[peer], last_term=term))
+
+    def _wanted_by(self, peer: NodeId, knowledge: Knowledge) -> None:
+        if not self._best.supersedes(knowledge):
+            self._best = knowledge
+        if self.dismissal is not None and knowledge.supersedes(self._dismisser):
+            self._log.info("taken in again", peer=peer, index=knowledge.index)
             self.dismissal = None
             self._raft.passive = False
 
     def dismissed(self, peer: NodeId, dismissal: Dismissal) -> None:
         """Keep still: `peer` knows that this replica is no member, or not the member it says."""
-        held = -1 if self.dismissal is None else self.dismissal.index
-        if dismissal.index < max(self._raft.membership_index, self._met, held):
-            return  # the other is behind
-        if dismissal.index > held:
+        dismisser = replace(self._linked.get(peer, Knowledge()), index=dismissal.index)
+        others = [self._knowledge(), self._best]
+        if self.dismissal is not None:
+            others.append(self._dismisser)
+        is_behind = dismissal.index < self._raft.membership_index
+        if is_behind or any(other.supersedes(dismisser) for other in others):
+            return
+        if self.dismissal is None or dismissal.index != self.dismissal.index:
             self._log.error("turned away", peer=peer, index=dismissal.index, reason=dismissal.text)
-        self.dismissal = dismissal
+        self.dismissal, self._dismisser = dismissal, dismisser
         self._raft.passive = True
 
     @property

@@ -172,6 +172,7 @@ class Members:
     def link_lost(self, peer: NodeId) -> None:
         """Forget what it said: it may come back another."""
         self._heard.pop(peer, None)
+        self.gate.parted(peer)
         self._catching_up.forget(peer)
 
     def receive(self, peer: NodeId, message: MembersMessage, now: Millis, effects: Effects) -> None:

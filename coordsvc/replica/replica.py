@@ -202,6 +202,8 @@ class Replica:
             self.raft.step(peer, message, now)
             if type(message) is Heartbeat:  # reads wait for the answer
                 self._effects.send += self.raft.take_replies()
+                if self.members.gate.dismissal is not None:
+                    self.members.gate.led_by(peer, message.term)
             return
         match message:
             case messages.Forward():
@@ -211,11 +213,8 @@ class Replica:
                     self._rounds.on_request(peer, message, now, self._effects)
             case messages.ReadIndexReply():
                 self._rounds.on_reply(message, now)
-            case messages.SnapshotChunk():
-                self.health.await_snapshot(message.meta.index, now)
-                self.snapshots.on_chunk(peer, message, self._effects)
-            case messages.SnapshotAck():
-                self.snapshots.on_ack(peer, message, now, self._effects)
+            case messages.SnapshotChunk() | messages.SnapshotAck():
+                self._on_transfer(peer, message, now)
             case _ if isinstance(message, messages.HealthMessage):
                 self.health.receive(peer, message, now, self._effects)
             case _ if isinstance(message, messages.MembersMessage):
@@ -267,6 +266,15 @@ class Replica:
         self.health.measured(free_bytes, self._effects)
 
     # ------------------------------------------------------------------ snapshots
+
+    def _on_transfer(
+        self, peer: NodeId, message: messages.SnapshotChunk | messages.SnapshotAck, now: Millis
+    ) -> None:
+        if isinstance(message, messages.SnapshotAck):
+            self.snapshots.on_ack(peer, message, now, self._effects)
+        else:
+            self.health.await_snapshot(message.meta.index, now)
+            self.snapshots.on_chunk(peer, message, self._effects)
 
     def snapshot_taken(self, meta: SnapshotMeta) -> None:
         """The snapshot asked for is durable: the log before it may go."""

@@ -4,7 +4,8 @@ Both sides greet first::
 
     ["coordsvc-peer", version, cluster, own name, the other's name,
      number of the own data folder, own addresses [peer, client, http], index of the membership,
-     its members whose data folders no leader has met, for how long a lease may count on it]
+     its members whose data folders no leader has met, for how long a lease may count on it,
+     index of the latest membership known to be committed, term of the last entry]
 
 The side that dialled must be told the name it dialled; a greeting from another cluster ends the
 link before any message is looked at. Whoever is no member, or comes with another data folder than
@@ -86,7 +87,8 @@ class PeerConversation:
         info = said.info
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, said.index]
-        body: bytes = msgpack.packb([*fields, said.unmet, said.sticky_ms])
+        more = [said.unmet, said.sticky_ms, said.committed, said.last_term]
+        body: bytes = msgpack.packb([*fields, *more])
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
@@ -173,9 +175,9 @@ class PeerConversation:
                 *more,
             ]:
                 unmet = tuple(more[0]) if more and isinstance(more[0], list) else ()
-                sticky_ms = more[1] if len(more) > 1 and isinstance(more[1], int) else 0
+                sticky_ms, committed, last_term = (_number(more, at) for at in (1, 2, 3))
                 info = MemberInfo(node, identity, peer, client, http)
-                told = Greeting(info, index, unmet, sticky_ms)
+                told = Greeting(info, index, unmet, sticky_ms, committed, last_term)
             case _:
                 raise RemoteProtocolError("not a greeting of a replica")
         me = self._identity
@@ -186,3 +188,9 @@ class PeerConversation:
         if node == me.node or node != (self._dialled or node):
             raise RemoteProtocolError(f"{node!r} is not a member that is expected here")
         return node, told
+
+
+def _number(fields: list[object], at: int) -> int:
+    """Return a field of a greeting that an older program leaves out: 0 then."""
+    field = fields[at] if at < len(fields) else 0
+    return field if isinstance(field, int) else 0

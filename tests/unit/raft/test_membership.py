@@ -91,6 +91,15 @@ def test_the_newest_membership_counts_and_older_ones_can_be_asked_for() -> None:
     assert [members.at(i) for i in (0, 4, 5, 8, 9, 99)] == [ABC, ABC, two, two, three, three]
 
 
+def test_all_but_the_newest_are_committed_whatever_is_known_of_the_commit_index() -> None:
+    members = Members(0, ABC)
+    assert members.committed(0) == (0, ABC)
+    two, three = Membership(("a", "b")), Membership(("a",))
+    members.append(5, two)
+    members.append(9, three)
+    assert [members.committed(i) for i in (0, 8, 9)] == [(5, two), (5, two), (9, three)]
+
+
 def test_a_truncation_brings_the_membership_before_back() -> None:
     members = Members(0, ABC)
     members.append(5, Membership(("a",)))

@@ -78,6 +78,11 @@ class Folders(Cluster):
 
     # Links. Who is `down` stands still, and goes on as it was.
 
+    def leave_awake(self, names):
+        self.down -= names
+        for name in sorted(set(self.members) - names):
+            self.stop(name)
+
     def cut(self, one, other):
         for a, b in ((one, other), (other, one)):
             self.queues.pop((a, b), None)

@@ -1,5 +1,7 @@
 """Who may have a link."""
 
+from dataclasses import replace
+
 import pytest
 
 from coordsvc.base.ports import SilentLogger
@@ -16,8 +18,15 @@ class Raft:
         self.membership = membership
         self.committed_membership = committed or membership
         self.membership_index = index
+        self.committed_membership_index = index
         self.passive = False
         self.sticky_ms = 0
+        self.last_index = index
+        self.last_term = 0
+
+    def term_at(self, index):
+        assert index == self.last_index
+        return self.last_term
 
 
 def gate_of(membership=THREE, index=10, committed=None):
@@ -123,3 +132,56 @@ def test_who_was_let_in_by_a_later_membership_is_not_sent_away_by_an_older_one()
 def test_a_member_that_was_removed_says_so(index):
     gate, _ = gate_of(Membership(("b", "c")), index)
     assert gate.standing == "a was removed from the cluster"
+
+
+def restarted():
+    """Return a gate of which the last membership, at 10, is not known to be committed."""
+    gate, raft = gate_of(Membership(("a", "b", "c"), infos=(A, B, MemberInfo("c", 3))))
+    raft.committed_membership_index, raft.last_term = 4, 1
+    return gate, raft
+
+
+def test_a_greeting_tells_what_is_committed_and_the_last_term():
+    assert restarted()[0].greeting() == Greeting(A, 10, committed=4, last_term=1)
+
+
+def test_a_later_term_lets_nobody_in_who_may_be_of_a_cluster_formed_by_empty_nodes():
+    gate, _ = restarted()
+    later = Greeting(MemberInfo("b", 9), 5, committed=5, last_term=2)
+    assert gate.refusal_of(later) is None
+    assert gate.refusal_of(replace(later, unmet=("a",)))
+
+
+def test_nor_do_those_pass_over_a_dismissal_for_its_older_term():
+    gate, raft = gate_of(index=5)
+    raft.last_term = 2
+    gate.met(Greeting(MemberInfo("c", 3), 10, committed=4, last_term=1))
+    gate.dismissed("c", Dismissal(10, "another folder"))
+    assert raft.passive
+
+
+def test_a_later_term_at_the_same_index_neither_lets_in_nor_is_sent_away():
+    gate, raft = restarted()
+    assert gate.refusal_of(Greeting(MemberInfo("b", 9), 10, committed=10, last_term=2))
+    raft.last_term = 2
+    gate.met(Greeting(B, 10, committed=4, last_term=1))
+    gate.dismissed("b", Dismissal(10, "you are not a member"))
+    assert not raft.passive
+
+
+def test_who_has_a_later_index_is_not_sent_away_by_a_later_term():
+    """That may be of a member that lost its folder and has begun alone, time and again."""
+    gate, raft = restarted()
+    gate.met(Greeting(B, 4, committed=4, last_term=7))
+    gate.dismissed("b", Dismissal(4, "you are not a member"))
+    assert not raft.passive
+
+
+def test_a_heartbeat_counts_only_with_the_greeting_of_a_link_that_stands():
+    gate, raft = gate_of(Membership(()), 0)
+    gate.met(Greeting(B, 54, committed=30, last_term=1))
+    gate.met(Greeting(MemberInfo("c", 3), 30, committed=30, last_term=2))
+    gate.dismissed("c", Dismissal(30, "you are not a member"))
+    gate.parted("b")
+    gate.led_by("b", 3)
+    assert raft.passive

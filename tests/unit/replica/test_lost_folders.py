@@ -121,11 +121,6 @@ class Life(Folders):
         self.leave_awake(set(self.members) - asleep)
         self.drowsiness = drowsiness
 
-    def leave_awake(self, names):
-        self.down -= names
-        for name in sorted(set(self.members) - names):
-            self.stop(name)
-
     def go_on(self, *deeds):
         self.chance.choice(deeds if self.head() else (self.wake_one, self.start_founder))()
         for _ in range(self.chance.choice([1, 4, 8])):

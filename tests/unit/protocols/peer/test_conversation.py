@@ -30,7 +30,7 @@ class Door:
     """A membership of a, b and c at index 5, whose folders are known by number."""
 
     def __init__(self, me, index=5, number=7):
-        self.said = Greeting(MemberInfo(me, number, *PLACES), index, ("z",), 900)
+        self.said = Greeting(MemberInfo(me, number, *PLACES), index, ("z",), 900, 4, 2)
         self.members = {"a": 7, "b": 7, "c": 7}
 
     def greeting(self):
@@ -117,7 +117,7 @@ def test_who_was_dialled_must_answer():
 def test_who_greets_says_where_it_is_and_which_folder_it_has():
     listener = conversation("b")
     listener.receive_data(conversation("a", "b").greeting("b"))
-    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, ("z",), 900)
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, ("z",), 900, 4, 2)
 
 
 def test_a_greeting_may_end_after_the_names():
@@ -125,6 +125,13 @@ def test_a_greeting_may_end_after_the_names():
     listener._doorkeeper.members["a"] = 0
     listener.receive_data(frame(MAGIC, VERSION, "one", "a", "b"))
     assert listener.told == Greeting(MemberInfo("a"))
+
+
+@pytest.mark.parametrize("more", [[], ["4", None]], ids=["left out", "no numbers"])
+def test_or_before_what_is_committed_and_the_last_term(more):
+    listener = conversation("b")
+    listener.receive_data(frame(MAGIC, VERSION, "one", "a", "b", 7, PLACES, 5, [], 900, *more))
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, (), 900)
 
 
 def test_who_is_turned_away_hears_from_whom_and_why():
