@@ -177,11 +177,17 @@ def test_who_has_a_later_index_is_not_sent_away_by_a_later_term():
     assert not raft.passive
 
 
-def test_a_heartbeat_counts_only_with_the_greeting_of_a_link_that_stands():
+def test_who_greets_last_does_not_make_forgotten_who_knew_better():
     gate, raft = gate_of(Membership(()), 0)
-    gate.met(Greeting(B, 54, committed=30, last_term=1))
-    gate.met(Greeting(MemberInfo("c", 3), 30, committed=30, last_term=2))
-    gate.dismissed("c", Dismissal(30, "you are not a member"))
-    gate.parted("b")
-    gate.led_by("b", 3)
-    assert raft.passive
+    gate.met(Greeting(B, 49, committed=49, last_term=2))
+    gate.met(Greeting(MemberInfo("d", 4), 54, committed=30, last_term=1))
+    gate.dismissed("d", Dismissal(54, "another folder"))
+    assert not raft.passive
+
+
+def test_a_dismissal_on_a_link_that_stood_is_not_overruled_by_an_older_one():
+    gate, _ = gate_of()
+    gate.met(Greeting(B, 10))
+    gate.dismissed("b", Dismissal(30, "removed"))
+    gate.dismissed("c", Dismissal(20, "another folder"))
+    assert gate.standing == "removed"

@@ -106,10 +106,11 @@ def test_a_folder_that_was_replaced_is_not_let_in_for_holding_it(story):
 def test_who_is_left_out_by_it_is_let_in_also_after_a_restart(story):
     story.begin("d")
     story.order(MembersChange(add=(MemberInfo("d"),)))
+    before = story["d"].members.gate.greeting()
     away = story.lose_membership(())
     story.restart(away)
     assert "d" not in members_of(story[away].raft.membership)
-    assert story[away].members.gate.refusal_of(story["d"].members.gate.greeting()) is None
+    assert story[away].members.gate.refusal_of(before) is None
 
 
 def test_who_is_turned_away_takes_part_when_a_linked_member_leads_a_later_term(story):
@@ -124,7 +125,12 @@ def test_who_is_turned_away_takes_part_when_a_linked_member_leads_a_later_term(s
     added.receive(later.node, dismissal, story.now)
     added.receive(holder.node, Heartbeat(holder.raft.term, 0, 0), story.now)
     assert added.raft.passive
-    added.receive(holder.node, Heartbeat(later.raft.term + 1, 0, 0), story.now)
+    elected = Heartbeat(later.raft.term + 1, 0, 0)
+    added.link_lost(holder.node, story.now)
+    added.receive(holder.node, elected, story.now)
+    assert added.raft.passive, "only while the link stands is it wanted there"
+    added.link_made(holder.node, story.now, holder.members.gate.greeting())
+    added.receive(holder.node, elected, story.now)
     assert not added.raft.passive
     added.receive(later.node, dismissal, story.now)
     assert not added.raft.passive
