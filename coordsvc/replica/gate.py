@@ -9,9 +9,9 @@ this replica that is behind.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from coordsvc.base.ids import Index, Millis, NodeId, Term
+from coordsvc.base.ids import Millis, NodeId, Term
 from coordsvc.base.ports import Logger
 from coordsvc.raft.membership import is_sole_voter, is_voter, members_of
 from coordsvc.raft.messages import MemberInfo, Membership
@@ -25,21 +25,16 @@ class Greeting:
     """What a replica says of itself when a link begins."""
 
     info: MemberInfo
-    index: Index = 0
-    """Of the latest membership it knows."""
+    knowledge: Knowledge = field(default_factory=Knowledge)
     unmet: tuple[NodeId, ...] = ()
-    """Members in that membership whose data folder no leader has met yet."""
+    """Members in its latest membership whose data folder no leader has met yet."""
     sticky_ms: Millis = 0
     """For how long a leader's lease may count on it."""
-    committed: Index = 0
-    """Of the latest membership that it knows to be committed."""
-    last_term: Term = 0
-    """Of the last entry of its log."""
 
     @property
     def waits_to_be_added(self) -> bool:
         """Whether it knows no members at all: one of the first would name itself as unmet."""
-        return bool(self.info.identity) and not (self.index or self.unmet)
+        return bool(self.info.identity) and not (self.knowledge.index or self.unmet)
 
 
 class Gate:
@@ -62,44 +57,31 @@ class Gate:
 
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""
-        own = self._knowledge()
-        return Greeting(
-            self._own, own.index, self._unmet(), self._raft.sticky_ms, own.committed, own.last_term
-        )
-
-    def _unmet(self) -> tuple[NodeId, ...]:
-        held = self._raft.membership
-        return tuple(name for name in members_of(held) if not held.info_of(name).identity)
+        membership = self._raft.membership
+        unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
+        return Greeting(self._own, self._knowledge(), tuple(unmet), self._raft.sticky_ms)
 
     def _knowledge(self) -> Knowledge:
         raft = self._raft
-        last_term = raft.term_at(raft.last_index)
-        return Knowledge(raft.membership_index, raft.committed_membership_index, last_term)
-
-    def _knowledge_of(self, greeting: Greeting) -> Knowledge:
-        """Return what the sender knows.
-
-        Two logs that have not noted each other's folder may be of two clusters, one of them formed
-        by empty nodes. Their terms say nothing of one another.
-        """
-        are_strangers = self._raft.membership_index and (
-            self._own.name in greeting.unmet or greeting.info.name in self._unmet()
+        return Knowledge(
+            raft.membership_index,
+            raft.committed_membership_index,
+            raft.term_at(raft.last_index),
+            tuple(info.identity for info in raft.membership.infos if info.identity),
         )
-        last_term = 0 if are_strangers else greeting.last_term
-        return Knowledge(greeting.index, greeting.committed, last_term)
 
     def refusal_of(self, greeting: Greeting) -> Dismissal | None:
         """Return why a link to this member is not wanted; None if it is."""
-        index, info = self._raft.membership_index, greeting.info
+        index, info, theirs = self._raft.membership_index, greeting.info, greeting.knowledge
         known = self._membership_of(info.name)
-        knows_better = self._knowledge_of(greeting).supersedes(self._knowledge())
-        if greeting.index > index and self._is_of_another_history(greeting):
+        if theirs.index > index and self._is_of_another_history(greeting):
             return Dismissal(
                 index,
                 f"{info.name} is of another cluster with the same name. One of the two was formed"
                 " by empty nodes: stop those, empty their folders, and start them with --join",
             )
-        if (knows_better and greeting.index != index) or not members_of(self._raft.membership):
+        knows_better = theirs.index != index and theirs.supersedes(self._knowledge())
+        if knows_better or not members_of(self._raft.membership):
             return None
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
@@ -136,9 +118,8 @@ class Gate:
 
     def met(self, greeting: Greeting) -> None:
         """Take part again, if somebody who knows better has a link with us."""
-        peer = greeting.info.name
-        self._linked[peer] = self._knowledge_of(greeting)
-        self._wanted_by(peer, self._linked[peer])
+        self._linked[greeting.info.name] = greeting.knowledge
+        self._wanted_by(greeting.info.name, greeting.knowledge)
 
     def parted(self, peer: NodeId) -> None:
         """Forget what `peer` knew: the link is gone."""
@@ -159,7 +140,9 @@ class Gate:
 
     def dismissed(self, peer: NodeId, dismissal: Dismissal) -> None:
         """Keep still: `peer` knows that this replica is no member, or not the member it says."""
-        dismisser = replace(self._linked.get(peer, Knowledge()), index=dismissal.index)
+        dismisser = self._linked.get(peer)
+        if dismisser is None or dismisser.index != dismissal.index:  # it has gone on since
+            dismisser = Knowledge(dismissal.index)
         others = [self._knowledge(), self._best]
         if self.dismissal is not None:
             others.append(self._dismisser)

@@ -3,6 +3,9 @@
 Mostly the one whose membership stands later in the log. But the last membership of a log may
 never be committed, and then stands at an index that the true log has yet to reach. So where one may
 be lost, logs are compared as in an election (thesis 3.6.1): who leads the latest term knows best.
+
+That holds within one history. Empty nodes that were started without --join make another, with
+terms of their own; it has no data folder in common with the first.
 """
 
 from __future__ import annotations
@@ -21,7 +24,10 @@ class Knowledge:
     committed: Index = 0
     """Of the latest that it knows to be committed."""
     last_term: Term = 0
-    """Of the last entry of its log. 0: not known, and the index alone counts."""
+    """Of the last entry of its log."""
+    folders: tuple[int, ...] = ()
+    """The numbers of the data folders that its latest membership notes. Of an older program none
+    is known, and the index alone counts."""
 
     def supersedes(self, other: Knowledge) -> bool:
         """Tell whether this is to be believed, and not `other`. Of two, one does at most."""
@@ -32,5 +38,6 @@ class Knowledge:
         return (
             other.committed < other.index
             and other.committed <= self.index <= other.index
-            and self.last_term > other.last_term > 0
+            and self.last_term > other.last_term
+            and any(folder in other.folders for folder in self.folders)
         )

@@ -6,6 +6,7 @@ from coordsvc.raft import messages as raft
 from coordsvc.raft.messages import MemberInfo, Membership, SnapshotMeta
 from coordsvc.replica import messages
 from coordsvc.replica.gate import Greeting
+from coordsvc.replica.knowledge import Knowledge
 from tests.samples import story, story_v2
 
 INFOS = tuple(MemberInfo(*fields) for fields in story_v2.MEMBERS)
@@ -67,4 +68,4 @@ def _v3():
 
 def greeting_of(version):
     """Return what n1 says of itself when it greets as a version of this name does."""
-    return Greeting(MemberInfo("n1")) if version == "v1" else Greeting(INFOS[0], 36)
+    return Greeting(MemberInfo("n1")) if version == "v1" else Greeting(INFOS[0], Knowledge(36))

@@ -5,7 +5,8 @@ Both sides greet first::
     ["coordsvc-peer", version, cluster, own name, the other's name,
      number of the own data folder, own addresses [peer, client, http], index of the membership,
      its members whose data folders no leader has met, for how long a lease may count on it,
-     index of the latest membership known to be committed, term of the last entry]
+     index of the latest membership known to be committed, term of the last entry,
+     numbers of the data folders that the membership notes]
 
 The side that dialled must be told the name it dialled; a greeting from another cluster ends the
 link before any message is looked at. Whoever is no member, or comes with another data folder than
@@ -23,11 +24,12 @@ import msgpack
 
 from coordsvc.base import limits
 from coordsvc.base.errors import RemoteProtocolError
-from coordsvc.base.ids import NodeId
+from coordsvc.base.ids import Index, NodeId
 from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import MemberInfo
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.gate import Greeting
+from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal, PeerMessage
 
 MAGIC: Final = "coordsvc-peer"
@@ -84,10 +86,10 @@ class PeerConversation:
     def greeting(self, to: NodeId) -> bytes:
         """Return the frame with which this side starts."""
         me, said = self._identity, self._doorkeeper.greeting()
-        info = said.info
+        info, knows = said.info, said.knowledge
         places = [info.peer, info.client, info.http]
-        fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, said.index]
-        more = [said.unmet, said.sticky_ms, said.committed, said.last_term]
+        fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, knows.index]
+        more = [said.unmet, said.sticky_ms, knows.committed, knows.last_term, knows.folders]
         body: bytes = msgpack.packb([*fields, *more])
         return len(body).to_bytes(4, "big") + body
 
@@ -174,10 +176,7 @@ class PeerConversation:
                 int(index),
                 *more,
             ]:
-                unmet = tuple(more[0]) if more and isinstance(more[0], list) else ()
-                sticky_ms, committed, last_term = (_number(more, at) for at in (1, 2, 3))
-                info = MemberInfo(node, identity, peer, client, http)
-                told = Greeting(info, index, unmet, sticky_ms, committed, last_term)
+                told = _greeting_of(MemberInfo(node, identity, peer, client, http), index, more)
             case _:
                 raise RemoteProtocolError("not a greeting of a replica")
         me = self._identity
@@ -190,7 +189,13 @@ class PeerConversation:
         return node, told
 
 
-def _number(fields: list[object], at: int) -> int:
-    """Return a field of a greeting that an older program leaves out: 0 then."""
-    field = fields[at] if at < len(fields) else 0
-    return field if isinstance(field, int) else 0
+def _greeting_of(info: MemberInfo, index: Index, more: list[object]) -> Greeting:
+    """Return a greeting by the fields behind the index, of which an older program has fewer."""
+    unmet = tuple(more[0]) if more and isinstance(more[0], list) else ()
+    sticky_ms = more[1] if len(more) > 1 and isinstance(more[1], int) else 0
+    match more[2:5]:
+        case [int(committed), int(last_term), list(folders)]:
+            knowledge = Knowledge(index, committed, last_term, tuple(folders))
+        case _:
+            knowledge = Knowledge(index)
+    return Greeting(info, knowledge, unmet, sticky_ms)

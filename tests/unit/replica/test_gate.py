@@ -1,12 +1,11 @@
 """Who may have a link."""
 
-from dataclasses import replace
-
 import pytest
 
 from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.replica.gate import Gate, Greeting
+from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
 
 A, B = MemberInfo("a", 1), MemberInfo("b", 2)
@@ -35,13 +34,13 @@ def gate_of(membership=THREE, index=10, committed=None):
 
 
 def is_wanted(gate, name, number, index=0):
-    return gate.refusal_of(Greeting(MemberInfo(name, number), index)) is None
+    return gate.refusal_of(Greeting(MemberInfo(name, number), Knowledge(index))) is None
 
 
 def test_a_member_with_its_own_folder_is_let_in():
     gate, _ = gate_of()
     assert is_wanted(gate, "b", 2)
-    first = Greeting(MemberInfo("c", 99), 0, ("a", "b", "c"))
+    first = Greeting(MemberInfo("c", 99), Knowledge(0), ("a", "b", "c"))
     assert gate.refusal_of(first) is None  # its folder was never heard of
 
 
@@ -54,7 +53,7 @@ def test_who_waits_to_be_added_is_not_taken_for_a_voter_that_was_never_met():
 
 def test_a_member_with_another_folder_is_not():
     gate, _ = gate_of()
-    dismissal = gate.refusal_of(Greeting(MemberInfo("b", 3), 10))
+    dismissal = gate.refusal_of(Greeting(MemberInfo("b", 3), Knowledge(10)))
     assert dismissal.index == 10
     assert "coordctl members replace b" in dismissal.text
     assert not is_wanted(gate, "b", 0)  # a program that does not know its number
@@ -62,7 +61,7 @@ def test_a_member_with_another_folder_is_not():
 
 def test_who_is_no_member_is_not():
     gate, _ = gate_of()
-    assert "d is not a member" in gate.refusal_of(Greeting(MemberInfo("d", 4), 10)).text
+    assert "d is not a member" in gate.refusal_of(Greeting(MemberInfo("d", 4), Knowledge(10))).text
 
 
 def test_who_knows_a_later_membership_is_let_in():
@@ -78,12 +77,16 @@ def test_nothing_of_another_cluster_with_the_same_name_gets_to_one_that_decides_
     formed, _ = gate_of(Membership(("a", "b", "c"), infos=(B,)), 8)
     said = formed.greeting()
     assert said.unmet == ("a", "c")
-    other = Greeting(B, said.index, said.unmet)
+    other = Greeting(B, said.knowledge, said.unmet)
     assert "start them with --join" in gate.refusal_of(other).text
-    assert gate.refusal_of(Greeting(B, 8, ("c",))) is None, "who has met it goes on from here"
+    assert gate.refusal_of(Greeting(B, Knowledge(8), ("c",))) is None, (
+        "who has met it goes on from here"
+    )
     fresh, _ = gate_of(Membership(("a",)), 0)
     assert fresh.refusal_of(other) is None
-    assert gate_of()[0].refusal_of(Greeting(B, 11, ("a",))) is None, "others may have gone on"
+    assert gate_of()[0].refusal_of(Greeting(B, Knowledge(11), ("a",))) is None, (
+        "others may have gone on"
+    )
 
 
 def test_who_goes_is_let_in_until_that_is_decided():
@@ -97,7 +100,7 @@ def test_who_goes_is_let_in_until_that_is_decided():
 def test_who_waits_to_be_added_lets_everybody_in():
     gate, _ = gate_of(Membership(()), 0)
     assert is_wanted(gate, "z", 9)
-    assert gate.greeting() == Greeting(A, 0)
+    assert gate.greeting() == Greeting(A)
     assert "coordctl members add a=" in gate.standing
 
 
@@ -106,9 +109,9 @@ def test_who_is_turned_away_keeps_still_until_somebody_knows_better():
     assert gate.standing == ""
     gate.dismissed("b", Dismissal(20, "you are not a member"))
     assert (raft.passive, gate.standing) == (True, "you are not a member")
-    gate.met(Greeting(B, 20))
+    gate.met(Greeting(B, Knowledge(20)))
     assert raft.passive
-    gate.met(Greeting(B, 21))
+    gate.met(Greeting(B, Knowledge(21)))
     assert (raft.passive, gate.standing) == (False, "")
 
 
@@ -120,7 +123,7 @@ def test_what_somebody_says_who_is_behind_does_not_count():
 
 def test_who_was_let_in_by_a_later_membership_is_not_sent_away_by_an_older_one():
     gate, raft = gate_of(Membership(()), 0)
-    gate.met(Greeting(B, 30))
+    gate.met(Greeting(B, Knowledge(30)))
     gate.dismissed("c", Dismissal(29, "you are not a member"))
     assert not raft.passive
     gate.dismissed("b", Dismissal(30, "not any more"))
@@ -136,58 +139,56 @@ def test_a_member_that_was_removed_says_so(index):
 
 def restarted():
     """Return a gate of which the last membership, at 10, is not known to be committed."""
-    gate, raft = gate_of(Membership(("a", "b", "c"), infos=(A, B, MemberInfo("c", 3))))
+    gate, raft = gate_of()
     raft.committed_membership_index, raft.last_term = 4, 1
     return gate, raft
 
 
-def test_a_greeting_tells_what_is_committed_and_the_last_term():
-    assert restarted()[0].greeting() == Greeting(A, 10, committed=4, last_term=1)
+def of_this_history(info, index, committed, last_term):
+    return Greeting(info, Knowledge(index, committed, last_term, (A.identity,)))
 
 
-def test_a_later_term_lets_nobody_in_who_may_be_of_a_cluster_formed_by_empty_nodes():
+def test_a_greeting_tells_what_is_committed_the_last_term_and_the_folders():
+    assert restarted()[0].greeting().knowledge == Knowledge(10, 4, 1, (1, 2))
+
+
+def test_a_later_term_lets_nobody_in_who_is_of_a_cluster_formed_by_empty_nodes():
     gate, _ = restarted()
-    later = Greeting(MemberInfo("b", 9), 5, committed=5, last_term=2)
-    assert gate.refusal_of(later) is None
-    assert gate.refusal_of(replace(later, unmet=("a",)))
-
-
-def test_nor_do_those_pass_over_a_dismissal_for_its_older_term():
-    gate, raft = gate_of(index=5)
-    raft.last_term = 2
-    gate.met(Greeting(MemberInfo("c", 3), 10, committed=4, last_term=1))
-    gate.dismissed("c", Dismissal(10, "another folder"))
-    assert raft.passive
+    anew = MemberInfo("b", 9)
+    assert gate.refusal_of(of_this_history(anew, 5, 5, 2)) is None
+    assert gate.refusal_of(Greeting(anew, Knowledge(5, 5, 2, (8, 9))))
 
 
 def test_a_later_term_at_the_same_index_neither_lets_in_nor_is_sent_away():
     gate, raft = restarted()
-    assert gate.refusal_of(Greeting(MemberInfo("b", 9), 10, committed=10, last_term=2))
+    assert gate.refusal_of(of_this_history(MemberInfo("b", 9), 10, 10, 2))
     raft.last_term = 2
-    gate.met(Greeting(B, 10, committed=4, last_term=1))
+    gate.met(of_this_history(B, 10, 4, 1))
     gate.dismissed("b", Dismissal(10, "you are not a member"))
     assert not raft.passive
 
 
 def test_who_has_a_later_index_is_not_sent_away_by_a_later_term():
-    """That may be of a member that lost its folder and has begun alone, time and again."""
+    """Its membership may yet be committed, and it may be needed for that."""
     gate, raft = restarted()
-    gate.met(Greeting(B, 4, committed=4, last_term=7))
+    gate.met(of_this_history(B, 4, 4, 2))
     gate.dismissed("b", Dismissal(4, "you are not a member"))
     assert not raft.passive
 
 
 def test_who_greets_last_does_not_make_forgotten_who_knew_better():
     gate, raft = gate_of(Membership(()), 0)
-    gate.met(Greeting(B, 49, committed=49, last_term=2))
-    gate.met(Greeting(MemberInfo("d", 4), 54, committed=30, last_term=1))
+    gate.met(of_this_history(B, 49, 49, 2))
+    gate.met(of_this_history(MemberInfo("d", 4), 54, 30, 1))
     gate.dismissed("d", Dismissal(54, "another folder"))
     assert not raft.passive
 
 
-def test_a_dismissal_on_a_link_that_stood_is_not_overruled_by_an_older_one():
-    gate, _ = gate_of()
-    gate.met(Greeting(B, 10))
+def test_a_dismissal_on_a_link_that_stood_is_neither_as_old_as_the_link_nor_overruled():
+    gate, raft = gate_of()
+    gate.met(of_this_history(B, 10, 10, 1))
+    raft.last_term = 2
     gate.dismissed("b", Dismissal(30, "removed"))
+    gate.met(of_this_history(MemberInfo("c", 3), 20, 20, 2))
     gate.dismissed("c", Dismissal(20, "another folder"))
     assert gate.standing == "removed"

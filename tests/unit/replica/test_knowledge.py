@@ -6,25 +6,28 @@ from hypothesis import strategies as st
 
 from coordsvc.replica.knowledge import Knowledge
 
+
+def ours(index, committed, last_term):
+    return Knowledge(index, committed, last_term, (1, 2))
+
+
 small = st.integers(0, 4)
-knowledges = st.builds(
-    lambda a, b, term: Knowledge(max(a, b), min(a, b), term), small, small, small
-)
+knowledges = st.builds(lambda a, b, term: ours(max(a, b), min(a, b), term), small, small, small)
 
 
 @pytest.mark.parametrize(
     ("better", "worse"),
     [
-        pytest.param(Knowledge(54, 30, 1), Knowledge(49, 49, 1), id="later in the log of one term"),
-        pytest.param(
-            Knowledge(49, 49, 2), Knowledge(54, 30, 1), id="made after the other was lost"
-        ),
-        pytest.param(Knowledge(30, 30, 2), Knowledge(54, 30, 1), id="gone on without it"),
-        pytest.param(Knowledge(54, 49, 2), Knowledge(54, 30, 1), id="made in its place"),
-        pytest.param(Knowledge(54, 54, 1), Knowledge(49, 49, 2), id="committed is never lost"),
-        pytest.param(Knowledge(54, 30, 1), Knowledge(2, 2, 9), id="a later term of another past"),
-        pytest.param(Knowledge(54), Knowledge(49, 49, 2), id="an older program, ahead"),
-        pytest.param(Knowledge(54, 30, 1), Knowledge(49), id="an older program, behind"),
+        pytest.param(ours(54, 30, 1), ours(49, 49, 1), id="later in the log of one term"),
+        pytest.param(ours(49, 49, 2), ours(54, 30, 1), id="made after the other was lost"),
+        pytest.param(ours(30, 30, 2), ours(54, 30, 1), id="gone on without it"),
+        pytest.param(ours(54, 49, 2), ours(54, 30, 1), id="made in its place"),
+        pytest.param(ours(54, 54, 1), ours(49, 49, 2), id="committed is never lost"),
+        pytest.param(ours(54, 30, 1), ours(2, 2, 9), id="behind what is committed"),
+        pytest.param(ours(6, 4, 1), Knowledge(4, 4, 9, (3,)), id="of another history"),
+        pytest.param(Knowledge(9, 9, 2, (2, 3)), ours(54, 4, 1), id="one folder in common"),
+        pytest.param(Knowledge(54), ours(49, 49, 2), id="an older program, ahead"),
+        pytest.param(ours(54, 30, 1), Knowledge(49), id="an older program, behind"),
     ],
 )
 def test_one_supersedes_the_other(better, worse):
@@ -33,7 +36,7 @@ def test_one_supersedes_the_other(better, worse):
 
 
 def test_a_later_term_adds_nothing_to_the_same_committed_membership():
-    assert not Knowledge(30, 30, 2).supersedes(Knowledge(30, 30, 1))
+    assert not ours(30, 30, 2).supersedes(ours(30, 30, 1))
 
 
 @given(knowledges, knowledges)

@@ -4,7 +4,7 @@ import pytest
 
 from coordsvc.raft.messages import AppendRequest, MemberInfo, VoteRequest
 from coordsvc.replica.changes import MembersChange, replacement_of
-from tests.unit.replica.conftest import Cluster
+from tests.unit.replica.conftest import Cluster, FakeClient
 
 
 def ordered(cluster, change):
@@ -74,6 +74,29 @@ def test_a_founder_that_has_begun_anew_leads_no_longer_when_it_meets_the_others(
     begun_anew.advance(2_000)
     assert not begun_anew["a"].leading
     assert "another data folder" in begun_anew["a"].members.gate.standing
+
+
+def test_nor_does_a_later_term_of_its_own_keep_it_from_hearing_that():
+    cluster = Cluster(known=True, start=False)
+    cluster.stop("c")
+    cluster.elect()
+    cluster.start("c")
+    cluster.advance(500)
+    for name in "bc":
+        cluster.stop(name)
+    cluster.wipe("a", "a")
+    FakeClient(cluster["a"]).open()
+    for _ in range(3):
+        cluster.advance(500)
+        cluster.members["a"].boot()
+    cluster.advance(500)
+    cluster.members["b"].boot()
+    alone, real = (cluster[name].members.gate for name in "ab")
+    ours, theirs = real.greeting().knowledge, alone.greeting().knowledge
+    assert ours.committed <= theirs.index < ours.index
+    assert ours.last_term < theirs.last_term
+    assert alone.refusal_of(real.greeting()) is None
+    assert "another data folder" in real.refusal_of(alone.greeting()).text
 
 
 def test_nor_is_what_it_has_made_meanwhile_taken_for_the_beginning_of_theirs(begun_anew):

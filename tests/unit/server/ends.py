@@ -8,6 +8,7 @@ from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity
 from coordsvc.raft.messages import Heartbeat, MemberInfo
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.gate import Greeting
+from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
 from coordsvc.server.addresses import Address
 from coordsvc.server.peers import PeerLinks
@@ -22,7 +23,7 @@ class FakeGate:
         self.place = place
 
     def greeting(self):
-        return Greeting(MemberInfo(self.name, 1, self.place), 3)
+        return Greeting(MemberInfo(self.name, 1, self.place), Knowledge(3))
 
     def refusal_of(self, greeting):
         name = greeting.info.name

@@ -20,17 +20,19 @@ from coordsvc.protocols.peer.conversation import (
 from coordsvc.raft.messages import Heartbeat, MemberInfo
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.gate import Greeting
+from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal, Forward
 from tests.dripping import BODY, drip
 
 PLACES = ("p:1", "c:2", "h:3")
+KNOWN = Knowledge(5, 4, 2, (7, 8))
 
 
 class Door:
     """A membership of a, b and c at index 5, whose folders are known by number."""
 
-    def __init__(self, me, index=5, number=7):
-        self.said = Greeting(MemberInfo(me, number, *PLACES), index, ("z",), 900, 4, 2)
+    def __init__(self, me, number=7):
+        self.said = Greeting(MemberInfo(me, number, *PLACES), KNOWN, ("z",), 900)
         self.members = {"a": 7, "b": 7, "c": 7}
 
     def greeting(self):
@@ -38,7 +40,7 @@ class Door:
 
     def refusal_of(self, greeting):
         fits = self.members.get(greeting.info.name) in (greeting.info.identity, 0)
-        return None if fits else Dismissal(self.said.index, f"{greeting.info.name} is not wanted")
+        return None if fits else Dismissal(KNOWN.index, f"{greeting.info.name} is not wanted")
 
 
 def conversation(me="a", dialled=None, cluster="one", number=7):
@@ -117,7 +119,7 @@ def test_who_was_dialled_must_answer():
 def test_who_greets_says_where_it_is_and_which_folder_it_has():
     listener = conversation("b")
     listener.receive_data(conversation("a", "b").greeting("b"))
-    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, ("z",), 900, 4, 2)
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), KNOWN, ("z",), 900)
 
 
 def test_a_greeting_may_end_after_the_names():
@@ -127,11 +129,11 @@ def test_a_greeting_may_end_after_the_names():
     assert listener.told == Greeting(MemberInfo("a"))
 
 
-@pytest.mark.parametrize("more", [[], ["4", None]], ids=["left out", "no numbers"])
+@pytest.mark.parametrize("more", [[], ["4", None, 1]], ids=["left out", "no numbers"])
 def test_or_before_what_is_committed_and_the_last_term(more):
     listener = conversation("b")
     listener.receive_data(frame(MAGIC, VERSION, "one", "a", "b", 7, PLACES, 5, [], 900, *more))
-    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), 5, (), 900)
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), Knowledge(5), (), 900)
 
 
 def test_who_is_turned_away_hears_from_whom_and_why():
