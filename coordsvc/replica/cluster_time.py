@@ -17,13 +17,25 @@ DRAWN_PER_MILLE = 50
 class ClusterTime:
     """The time of one replica, should it lead."""
 
-    __slots__ = ("_applied_ms", "_ms", "_read_at")
+    __slots__ = ("_applied_ms", "_found_ms", "_ms", "_read_at")
 
-    def __init__(self, now: Millis) -> None:
+    def __init__(self, now: Millis, logged_ms: Millis = 0) -> None:
+        """Begin; `logged_ms` is the last stamp of the log that was found on disk."""
+        self._found_ms = logged_ms
+        """That stamp, while the time comes of the wall clock alone; then -1."""
         self._ms: Millis = -1
         """-1: not known. A replica that has just started has nothing but the wall clock."""
         self._read_at = now
         self._applied_ms: Millis = 0
+
+    def lead(self, now: Millis, logged_ms: Millis) -> None:
+        """Begin to lead with a log of which the last stamp is `logged_ms`.
+
+        Who is elected just after its start may have taken stamps and not yet applied one.
+        """
+        if 0 <= self._found_ms < logged_ms:
+            self._ms, self._read_at = logged_ms, now
+        self._found_ms = -1
 
     def read(self, now: Millis, wall_ms: Millis, applied_ms: Millis, leads: bool) -> Millis:
         """Return the time in ms since 1970.
@@ -36,7 +48,7 @@ class ClusterTime:
         if self._ms < 0:
             self._ms = wall_ms
         elif applied_ms != self._applied_ms and not leads:
-            self._ms = applied_ms
+            self._ms, self._found_ms = applied_ms, -1
         else:
             drawn = passed * DRAWN_PER_MILLE // 1_000
             gap = wall_ms - self._ms - passed

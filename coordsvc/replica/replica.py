@@ -95,7 +95,7 @@ class Replica:
         self._rounds = Rounds(node, self.reads, confirmations, self.desk, self._applying)
         self._regime: tuple[NodeId | None, Term] = (None, recovered.raft.hard_state.term)
         self._leader_known_at = self._housekeeping_at = now
-        self.cluster_time = ClusterTime(now)
+        self.cluster_time = ClusterTime(now, self.raft.last_stamp_ms)
         self._wall_ms: Millis = 0
         self._lacking = False  # a follower lacks more than one message carries: the next turn's
         self._log_may_be_long = True  # looked at 20 times a second, and after many entries
@@ -451,6 +451,7 @@ class Replica:
         self._proposals.clear()
         self.health.comparing.break_off()
         if leader == self.node:
+            self.cluster_time.lead(now, self.raft.last_stamp_ms)
             self._due.lead(self.machine, now)
             self.health.upgrade.lead()
             self._housekeeping_at = now

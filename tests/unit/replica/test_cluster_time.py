@@ -1,9 +1,11 @@
 """Cluster time goes on as true time does, whatever the wall clock is set to."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from coordsvc.replica.cluster_time import DRAWN_PER_MILLE, ClusterTime
+from tests.unit.replica.conftest import WALL, Cluster
 
 HOUR = 3_600_000
 
@@ -37,6 +39,57 @@ def test_the_stamps_of_another_leader_tell_it_the_time():
     assert time.read(20, HOUR + 10, 90_000, leads=False) == 90_000
     assert time.read(50, 90_030, 90_000, leads=False) == 90_030
     assert time.read(60, 90_040, 90_033, leads=True) == 90_040, "its own do not hold it up"
+
+
+def test_who_leads_before_it_has_applied_a_stamp_goes_on_from_those_it_has_taken():
+    time = ClusterTime(now=0, logged_ms=80_000)
+    time.read(10, HOUR, 0, leads=False)
+    time.lead(20, 90_000)
+    assert time.read(20, HOUR + 10, 0, leads=True) == 90_000
+
+
+def test_stamps_of_its_life_before_and_its_own_do_not_set_a_leader_back():
+    time = ClusterTime(now=0, logged_ms=80_000)
+    time.lead(0, 80_000)
+    assert time.read(0, HOUR, 0, leads=True) == HOUR
+    time.lead(5_000, HOUR)
+    assert time.read(5_000, HOUR + 5_000, 0, leads=True) == HOUR + 5_000
+
+
+def test_nor_do_the_last_ones_of_a_leader_that_had_told_it_the_time():
+    time = ClusterTime(now=0)
+    time.read(0, HOUR, 0, leads=False)
+    time.read(10, 90_000, 90_000, leads=False)
+    time.lead(1_010, 90_005)
+    assert time.read(1_010, 91_000, 90_000, leads=True) == 91_000
+
+
+@pytest.mark.parametrize("skew_ms", [HOUR, 0])
+def test_a_member_that_is_handed_the_lead_as_it_starts_does_not_bring_its_calendar(skew_ms):
+    cluster = Cluster()
+    leader, heir = cluster[cluster.leader], cluster.followers[0]
+    cluster.stop(heir)
+    cluster.advance(5_000)
+    cluster.members[heir].wall_skew_ms = skew_ms
+    cluster.start(heir)
+    cluster.settle()
+    assert leader.raft.transfer_to(heir, cluster.now)
+    cluster.settle()
+    cluster.client(heir)
+    assert cluster.leader == heir
+    assert abs(cluster[heir].raft.last_stamp_ms - WALL - cluster.now) < 100
+
+
+def test_after_all_were_down_the_time_is_that_of_the_calendar():
+    cluster = Cluster()
+    for name in "abc":
+        cluster.stop(name)
+    cluster.now += HOUR
+    for name in "abc":
+        cluster.start(name)
+    cluster.elect()
+    cluster.client(cluster.leader)
+    assert abs(cluster[cluster.leader].raft.last_stamp_ms - WALL - cluster.now) < 100
 
 
 @given(
