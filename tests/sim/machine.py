@@ -34,6 +34,8 @@ class Machine:
         self.damage: list[Damage] = []
         """What was done to the disk and may still be there."""
         self._to_be_noticed: list[Damage] = []
+        self.joins = False
+        """Whether its server is started with --join although it is one of the founders."""
 
     def sync_time(self) -> Micros:
         """Return how long the next sync takes."""
@@ -63,8 +65,9 @@ class Machine:
         """The number of the data folder, by which the others tell it from an empty one."""
         return self.salt + 1
 
-    def wipe(self) -> None:
+    def wipe(self, *, joins: bool = False) -> None:
         """Put an empty disk in the place of this one."""
+        self.joins = joins
         self.salt = self.chance.getrandbits(32)
         self.log = SimFiles(self.chance)
         self.snapshots = SimFiles(self.chance)

@@ -153,7 +153,7 @@ class SimServer:
             first_segment_bytes=settings.segment_bytes,
         )
         self.vault = Vault(SnapshotStore.open(machine.snapshots, self.log))
-        joins = self.name not in settings.members
+        joins = machine.joins or self.name not in settings.members
         bootstrap = Membership(()) if joins else settings.bootstrap
         origin = Origin(machine.number, joins, decides_alone=bootstrap.voters == (self.name,))
         recovered = recover(wal, self.vault, bootstrap, origin)

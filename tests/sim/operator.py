@@ -1,7 +1,9 @@
-"""Operator: who follows the written procedures, and nothing but these.
+"""Operator: who follows the written procedures.
 
 A server whose disk is damaged does not start. It gets an empty disk, and the others are told to
 take it in afresh (docs/operations.md): it learns first and votes when it has caught up.
+A founder is started without --join, which is harder on the others, unless another one is still
+empty: the two would be a new cluster to each other.
 """
 
 from __future__ import annotations
@@ -59,6 +61,8 @@ class Operator:
         self._disputed = False
         self._sentenced = False
         """Whether a dispute was decided: a leader that remembers it is restarted."""
+        self._is_one_left_empty = False
+        """Whether a rebuilt server may have no entry: one that had been removed never gets any."""
         self.rebuilt = 0
         """How many servers were rebuilt."""
 
@@ -113,7 +117,7 @@ class Operator:
         servers.world.trace("operator", f"{node} starts again with an empty disk")
         self._waiting = False
         self._is_anew = True
-        servers.machines[node].wipe()
+        servers.machines[node].wipe(joins=self._is_one_left_empty)
         servers.start_anew(node)
         self._wait_until_whole()
 
@@ -126,6 +130,8 @@ class Operator:
 
         if take_in_afresh(servers, node, ask):
             servers.world.trace("operator", f"{node} is whole again")
+            server = servers.servers.get(node)
+            self._is_one_left_empty |= server is None or not server.replica.raft.last_index
             self._damaged, self._is_anew = None, False
             self.rebuilt += 1
             return
