@@ -195,7 +195,8 @@ def _greeting_of(info: MemberInfo, index: Index, more: list[object]) -> Greeting
     sticky_ms = more[1] if len(more) > 1 and isinstance(more[1], int) else 0
     match more[2:5]:
         case [int(committed), int(last_term), list(folders)]:
-            knowledge = Knowledge(index, committed, last_term, tuple(folders))
+            numbers = tuple(each for each in folders if isinstance(each, int))
+            knowledge = Knowledge(index, committed, last_term, numbers)
         case _:
             knowledge = Knowledge(index)
     return Greeting(info, knowledge, unmet, sticky_ms)

@@ -136,6 +136,13 @@ def test_or_before_what_is_committed_and_the_last_term(more):
     assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), Knowledge(5), (), 900)
 
 
+def test_what_is_no_number_among_the_folders_is_left_out():
+    listener = conversation("b")
+    fields = [MAGIC, VERSION, "one", "a", "b", 7, PLACES, 5, [], 900, 4, 2, [7, "x", 8]]
+    listener.receive_data(frame(*fields))
+    assert listener.told.knowledge == KNOWN
+
+
 def test_who_is_turned_away_hears_from_whom_and_why():
     dialler, listener = conversation("a", "b", number=8), conversation("b")
     with pytest.raises(TurnedAway) as refused:
