@@ -33,6 +33,14 @@ class Knowledge:
         """Tell whether this is to be believed, and not `other`. Of two, one does at most."""
         return self._outlives(other) or (self.index > other.index and not other._outlives(self))
 
+    def may_dismiss(self, greeted: Knowledge) -> bool:
+        """Tell whether a peer that was `greeted` so can weigh a dismissal, which has only an index.
+
+        Of a membership that may yet be lost it must know the rest, or no later term would outlive
+        that index. Its link then ends without a word, and it hears why when it greets again.
+        """
+        return self.index in (self.committed, greeted.index)
+
     def _outlives(self, other: Knowledge) -> bool:
         """Tell whether a later leader may have gone on without the last membership of `other`."""
         return (

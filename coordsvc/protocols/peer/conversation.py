@@ -68,7 +68,9 @@ class TurnedAway(RemoteProtocolError):
 class PeerConversation:
     """The protocol state of one link. Bytes in, messages out; no I/O."""
 
-    __slots__ = ("_dialled", "_doorkeeper", "_identity", "_kept", "_missing", "peer", "told")
+    __slots__ = (
+        "_dialled", "_doorkeeper", "_identity", "_kept", "_knew", "_missing", "peer", "told",
+    )  # fmt: skip
 
     def __init__(
         self, identity: PeerIdentity, doorkeeper: Doorkeeper, dialled: NodeId | None
@@ -76,6 +78,7 @@ class PeerConversation:
         self._identity = identity
         self._doorkeeper = doorkeeper
         self._dialled = dialled
+        self._knew = Knowledge()  # when this side greeted
         self._kept = bytearray()
         self._missing = 0  # until the kept frame is whole, or at least its length
         self.peer: NodeId | None = None
@@ -87,6 +90,7 @@ class PeerConversation:
         """Return the frame with which this side starts."""
         me, said = self._identity, self._doorkeeper.greeting()
         info, knows = said.info, said.knowledge
+        self._knew = knows
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, knows.index]
         more = [said.unmet, said.sticky_ms, knows.committed, knows.last_term, knows.folders]
@@ -94,8 +98,9 @@ class PeerConversation:
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
-        """Return the last frame to a peer whose link has stood until now."""
-        return codec.encode(dismissal, EntryEncoder())
+        """Return the last frame to a peer that was greeted; none if it would mislead."""
+        may_tell = self._doorkeeper.greeting().knowledge.may_dismiss(self._knew)
+        return codec.encode(dismissal, EntryEncoder()) if may_tell else b""
 
     def refusal(self) -> Dismissal | None:
         """Return why the peer is not wanted any more; None if it is."""

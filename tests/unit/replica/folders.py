@@ -7,7 +7,7 @@ by the one that the leader had heard when it gave the vote. No other may ever co
 import random
 from collections import deque
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, product
 
 from coordsvc.raft.messages import AppendReply, AppendRequest, HeartbeatReply, Membership, VoteReply
 from coordsvc.raft.node import RaftSettings, Role
@@ -48,6 +48,8 @@ class Folders(Cluster):
         self.lost = None  # the name of who has its second folder
         self.decided = {}  # index: entry
         self.story = []
+        self.whole = False  # entries travel together, as they do where they are small
+        self.apart = set()  # of pairs that do not dial one another
 
     def note(self, what, *names):
         self.story.append(" ".join([f"{self.now:6}", what, *map(self.told, names)]))
@@ -89,6 +91,11 @@ class Folders(Cluster):
             if self.greetings.pop((a, b), None):
                 self[b].link_lost(a, self.now)
 
+    def keep_apart(self, some, others):
+        for pair in product(some, others):
+            self.apart.add(frozenset(pair))
+            self.cut(*pair)
+
     def dial(self, one, other):
         pairs = ((one, other), (other, one))
         said = {name: self[name].members.gate.greeting() for name in (one, other)}
@@ -102,13 +109,15 @@ class Folders(Cluster):
     def judge(self, peer, name, greeting):
         """Have `name` end its link to `peer`, if it does not want it."""
         if refusal := self[name].members.gate.refusal_of(greeting):
-            if (name, peer) in self.greetings:
+            said, knows = self.greetings.get((name, peer)), self[name].members.gate.greeting()
+            if said and knows.knowledge.may_dismiss(said.knowledge):
                 self[peer].receive(name, refusal, self.now)
             self.cut(peer, name)
 
     def send(self, sender, receiver, message, encoder):
         if (sender, receiver) in self.greetings:
-            self.queues.setdefault((sender, receiver), deque()).extend(pieces_of(message))
+            pieces = [message] if self.whole else pieces_of(message)
+            self.queues.setdefault((sender, receiver), deque()).extend(pieces)
 
     # Time.
 
@@ -120,7 +129,8 @@ class Folders(Cluster):
         self.now += TICK_MS
         names = [member.name for member in self.up()]
         for pair in combinations(names, 2):
-            if pair not in self.greetings and self.chance.random() < 0.7:
+            is_missed = pair not in self.greetings and frozenset(pair) not in self.apart
+            if is_missed and self.chance.random() < 0.7:
                 self.dial(*pair)
         for name in self.chance.sample(names, len(names)):
             if name not in self.down:

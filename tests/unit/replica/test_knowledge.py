@@ -43,3 +43,10 @@ def test_a_later_term_adds_nothing_to_the_same_committed_membership():
 def test_of_two_one_supersedes_at_most_and_one_does_if_their_memberships_stand_apart(one, other):
     count = one.supersedes(other) + other.supersedes(one)
     assert count == 1 if one.index != other.index else count <= 1
+
+
+def test_an_index_alone_dismisses_if_it_is_committed_or_was_greeted_with():
+    greeted = ours(54, 30, 1)
+    assert greeted.may_dismiss(greeted)
+    assert ours(60, 60, 1).may_dismiss(greeted)
+    assert not ours(60, 54, 1).may_dismiss(greeted)

@@ -81,6 +81,29 @@ def test_who_is_replaced_takes_part_although_a_stray_node_turns_it_away(story, m
     assert story.is_whole()
 
 
+def test_who_is_added_takes_part_although_a_stray_node_ended_their_link_by_it(story):
+    story.whole = True
+    story.begin("d")
+    story.begin("e")
+    story.run(5)
+    old = story[story.leader]
+    story.keep_apart((old.node, "d"), set("abc") - {old.node})
+    for _ in range(FAR):
+        FakeClient(old).open()
+    story.work(old.node)
+    old.change_members(MembersChange(add=(MemberInfo("d", joins=True),)), lambda _: None)
+    while not story["d"].raft.last_index:
+        story.tick()
+    assert story["d"].raft.membership_index > FAR
+    story.keep_apart((old.node, "d"), "e")
+    story.run(20)
+    story.apart.clear()
+    story.run(20)
+    story.order(MembersChange(add=(MemberInfo("e", joins=True),)))
+    story.run(20)
+    assert story.is_whole()
+
+
 def test_who_holds_it_follows_a_leader_that_was_added_meanwhile(story):
     away = story.lose_membership(("z",))
     story.grow("d")

@@ -169,6 +169,20 @@ def test_a_link_that_stands_is_looked_at_again_when_the_membership_changes():
     assert listener.refusal() == Dismissal(5, "a is not wanted")
 
 
+@pytest.mark.parametrize(
+    ("index", "committed", "is_told"), [(5, 4, True), (9, 9, True), (9, 5, False)]
+)
+def test_a_farewell_names_no_undecided_membership_but_that_of_the_greeting(
+    index, committed, is_told
+):
+    dialler, listener = conversation("a", "b"), conversation("b")
+    listener.receive_data(dialler.greeting("b"))
+    dialler.receive_data(listener.greeting("a"))
+    door, dismissal = listener._doorkeeper, Dismissal(index, "a is not wanted")
+    door.said = Greeting(door.said.info, Knowledge(index, committed, 2, (7, 8)))
+    assert dialler.receive_data(listener.farewell(dismissal)) == [dismissal] * is_told
+
+
 def test_a_frame_larger_than_any_message_ends_the_link():
     listener = conversation("b")
     listener.receive_data(conversation("a").greeting("b"))
