@@ -17,6 +17,7 @@ from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call
+from coordsvc_client.moves import Moves
 from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
 from coordsvc_client.tcp import Dial
 from coordsvc_client.upload import FEW, Upload
@@ -29,12 +30,8 @@ FIRST_CONNECT_S: Final = 0.5
 SECURE_CONNECT_S_MAX: Final = 12.0
 """With TLS, once all were tried in vain: to agree on keys with everybody at once takes a server
 long, and longer if all of them give up half-way and come again."""
-MOVE_PAUSE_MS: Final = 5_000
-"""Between attempts to move to a leader that could not be reached."""
 ESCAPE_PAUSE_S: Final = 0.1
 """Between attempts to leave a silent server."""
-SHUN_MS: Final = 5_000
-"""How long a server that was silent is not followed as the leader."""
 DRAIN_S: Final = 1.0
 """How long answers are awaited before a move; what is still open then is sent again."""
 READS_AHEAD: Final = 32
@@ -136,14 +133,12 @@ class Link:
         "_flush_due",
         "_known_servers",
         "_loop",
-        "_move_at",
+        "_moves",
         "_moving",
         "_next_wire",
         "_prefer_leader",
         "_quiet",
         "_runner",
-        "_shun_until",
-        "_shunned",
         "_timer",
         "_timer_at",
         "_wire",
@@ -183,12 +178,10 @@ class Link:
         self._woken = 0  # tasks, since bytes came last
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0
-        self._move_at = 0
+        self._moves = Moves()
         self._moving: asyncio.Task[None] | None = None
         self._escape: asyncio.Task[None] | None = None
         self._known_servers: tuple[str, ...] = ()
-        self._shunned = ("", "")
-        self._shun_until = 0
         self._runner = self._loop.create_task(self._run(), name="coordsvc-link")
 
     async def close(self) -> None:
@@ -378,6 +371,7 @@ class Link:
             await self._down.wait()
         finally:
             was_welcome, farewell = conversation.welcomed, conversation.farewell
+            self._moves.served_by(conversation.node)
             self._wire = self.address = None
             wire.drop()
             if self._escape is not None:
@@ -400,34 +394,30 @@ class Link:
 
     def _follow_leader(self) -> None:
         conversation = self.conversation
-        if (
-            self._moving is not None
-            or not conversation.welcomed
-            or not conversation.leader
-            or not conversation.leader_address
-            or self.clock() < self._move_at
-            or self._is_shunned()
-        ):
+        if self._moving is not None or not conversation.welcomed:
             return
-        self._move_at = self.clock() + MOVE_PAUSE_MS
+        leader, now = conversation.leader, self.clock()
+        if not self._moves.is_due(leader, conversation.leader_address, now):
+            return
+        self._moves.tried(now)
         try:
             address = parse_address(conversation.leader_address)
         except ValueError:
             log.warning("the leader's address is no address: %r", conversation.leader_address)
             return
-        self._moving = self._loop.create_task(self._move(address), name="coordsvc-move")
+        self._moving = self._loop.create_task(self._move(leader, address), name="coordsvc-move")
 
-    async def _move(self, address: Address) -> None:
+    async def _move(self, leader: str, address: Address) -> None:
         """Connect to the leader first; then leave the other server at a quiet moment."""
         left = self._wire
         try:
             opened = await self._open(address)
             if opened is not None:
-                await self._move_to(opened, left)
+                await self._move_to(leader, opened, left)
         finally:
             self._moving = None
 
-    async def _move_to(self, opened: tuple[Wire, Address], left: Wire | None) -> None:
+    async def _move_to(self, leader: str, opened: tuple[Wire, Address], left: Wire | None) -> None:
         taken = False
         try:
             if left is None or self._wire is not left:
@@ -440,18 +430,12 @@ class Link:
                     await self._quiet.wait()
             if self._next_wire is None and self._wire in (left, None):
                 self._next_wire, taken = opened, True
-                self._move_at = 0
+                self._moves.moved(leader, self.clock())
             if self._wire is left:
                 self._down.set()
         finally:
             if not taken:
                 opened[0].drop()
-
-    def _is_shunned(self) -> bool:
-        """Tell whether the leader is the server that we have just left because it was silent."""
-        leader = (self.conversation.leader, self.conversation.leader_address)
-        known_by_one = any(a == b for a, b in zip(leader, self._shunned, strict=True))
-        return known_by_one and self.clock() < self._shun_until
 
     # Leaving a silent server.
 
@@ -488,8 +472,7 @@ class Link:
     def _switch(self, wire: Wire, address: Address) -> None:
         """Leave the silent server for the one at `address`."""
         log.info("left %s, which has fallen silent, for %s", self.address, address)
-        self._shunned = (self.conversation.node, str(self.address))
-        self._shun_until = self.clock() + SHUN_MS
+        self._moves.shun(self.conversation.node, str(self.address), self.clock())
         if self._next_wire is not None:
             self._next_wire[0].drop()
         self._next_wire = (wire, address)

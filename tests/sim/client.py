@@ -15,6 +15,7 @@ from coordsvc_client.conversation import Conversation, State
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
+from coordsvc_client.moves import Moves
 from coordsvc_client.silence import NEVER
 from tests.sim.clock import SimClock
 from tests.sim.network import SimNetwork, Stream
@@ -24,10 +25,8 @@ from tests.sim.workloads.client import Answer, Done, LockListener, WatchListener
 from tests.sim.world import MS, SECOND, Callback, Micros, Process, Timer
 
 CONNECT: Final[Micros] = 3 * SECOND
-MOVE_PAUSE_MS: Final = 5_000
 DRAIN: Final[Micros] = SECOND
 ESCAPE_PAUSE: Final[Micros] = 100 * MS
-SHUN_MS: Final = 5_000
 
 
 @dataclass(slots=True)
@@ -75,11 +74,9 @@ class SimClient:
         self._wire: _Wire | None = None
         self._next_wire: _Wire | None = None
         self._moving: _Wire | None = None
-        self._move_at = 0
+        self._moves = Moves()
         self._escape: _Wire | None = None
         self._fleeing = False
-        self._shunned = ""
-        self._shun_until = 0
         self._connections = 0
         self._flush_due = False
         self._timer: Timer | None = None
@@ -354,7 +351,7 @@ class SimClient:
     def _change_over(self) -> None:
         """Leave this server for the leader."""
         self._next_wire, self._moving = self._moving, None
-        self._move_at = 0
+        self._moves.moved(self.conversation.leader, self.clock.now_ms())
         if self._wire is not None:
             self._leave(self._wire)
 
@@ -380,6 +377,7 @@ class SimClient:
     def _leave(self, wire: _Wire) -> None:
         conversation = self.conversation
         was_welcome, farewell = conversation.welcomed, conversation.farewell
+        self._moves.served_by(conversation.node)
         self._wire = None
         wire.stream.abort()
         conversation.end(self._now_ms())
@@ -394,22 +392,17 @@ class SimClient:
         self.process.after(pause * MS, self._connect)
 
     def _follow_leader(self) -> None:
-        conversation = self.conversation
+        conversation, now = self.conversation, self.clock.now_ms()
         if (
             not self.settings.prefer_leader
             or self._moving is not None
             or self._wire is None
             or not conversation.welcomed
-            or conversation.leader in ("", conversation.node)
-            or not conversation.leader_address
-            or self.clock.now_ms() < self._move_at
-            or (
-                conversation.leader_address == self._shunned
-                and self.clock.now_ms() < self._shun_until
-            )
+            or conversation.leader == conversation.node
+            or not self._moves.is_due(conversation.leader, conversation.leader_address, now)
         ):
             return
-        self._move_at = self.clock.now_ms() + MOVE_PAUSE_MS
+        self._moves.tried(now)
         self._moving = self._open(parse_address(conversation.leader_address))
         self._moving.left = self._wire
 
@@ -435,8 +428,7 @@ class SimClient:
             return
         assert left is not None
         self._escape, self._fleeing = None, False
-        self._shunned = str(left.address)
-        self._shun_until = self.clock.now_ms() + SHUN_MS
+        self._moves.shun(self.conversation.node, str(left.address), self.clock.now_ms())
         if self._next_wire is not None:
             self._next_wire.stream.abort()
         self._next_wire = wire

@@ -3,6 +3,7 @@ import asyncio
 import pytest
 
 from coordsvc_client import (
+    State,
     Timeout,
     link,
 )
@@ -85,3 +86,22 @@ async def test_who_waits_in_vain_is_told_what_happened_last_and_not_long_ago():
         cluster.drop()
         with pytest.raises(Timeout, match=r"0.1 s; n1:2181: the connection has ended$"):
             await c.get("/", timeout=0.1)
+
+
+@virtual
+@pytest.mark.parametrize("trouble", ["it is full", "its address leads to a follower"])
+async def test_a_leader_that_does_not_let_the_client_in_is_tried_seldom(trouble):
+    cluster = FakeCluster(("n1", "n2"))
+    cluster.leader, cluster.bytes_per_s = "n2", 100_000
+    greet = cluster.greet
+    if trouble == "it is full":
+        cluster.greet = lambda pipe, hello: greet(pipe, hello) if pipe.node == "n1" else pipe.close()
+    else:
+        cluster.addresses["n2"] = cluster.addresses["n1"]
+    async with await cluster.connect(prefer_leader=True) as c:
+        await asyncio.sleep(1)
+        states = []
+        c.on_state(states.append)
+        await asyncio.sleep(59)
+        assert states.count(State.SUSPENDED) == 3
+        assert c.address.host == "n1"
