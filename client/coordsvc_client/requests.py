@@ -81,7 +81,9 @@ class RequestQueue:
     """All requests without an answer, sent or not."""
 
     __slots__ = (
+        "_closed",
         "_delayed",
+        "_got_on_at",
         "_next_sweep",
         "_oldest",
         "_serial",
@@ -101,6 +103,8 @@ class RequestQueue:
         """Those that `fill` may take, and some that are closed."""
         self._delayed: list[tuple[int, int, Request]] = []
         self._oldest = 0  # no open mutation has a lower serial
+        self._closed = 0  # how many were, at the last refusal
+        self._got_on_at = -1  # when a refusal last found more of them closed
         self._next_sweep = NEVER
         self.due: int = NEVER
         """When to call `wake` at the latest."""
@@ -223,12 +227,20 @@ class RequestQueue:
         return self._oldest
 
     def retry(self, request: Request, code: int, now: int) -> None:
-        """Send a refused request again a little later, and later with each refusal."""
+        """Send a refused request again a little later, and later with each refusal in a row.
+
+        A server that takes long answers a few at a time is sound: while others are answered, the
+        row begins anew. The pasts of watches are told in turns with all clients, and keep waiting.
+        """
         assert request.in_flight
         request.in_flight = False
         self.in_flight -= 1
         request.maybe = request.maybe or code in codes.MAYBE
-        request.refusals += 1
+        closed = self._serial - len(self.open)
+        if closed != self._closed:
+            self._closed, self._got_on_at = closed, now
+        is_next = code == codes.OVERLOADED and self._got_on_at >= request.sent_at
+        request.refusals = 1 if is_next and request.op != ops.WATCH else request.refusals + 1
         wait_ms = min(RETRY_MS_MIN << min(request.refusals, 10), RETRY_MS_MAX)
         heapq.heappush(self._delayed, (now + wait_ms, request.serial, request))
         self.due = min(self.due, now + wait_ms)

@@ -357,8 +357,8 @@ class NativeConversation(Client, Talk):
             self._take_in(read.hello)
 
     def _answer(self, read: Read) -> None:
-        is_behind = self._congested and read.op != ops.PING  # which is small, and proves a lease
-        if is_behind or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
+        is_behind = self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX
+        if is_behind and read.op != ops.PING:  # which is small, and proves a lease
             self.refused(read.serial, codes.OVERLOADED, "too much is waiting to be sent")
         elif read.op in listings.LISTINGS:
             self._list(read)

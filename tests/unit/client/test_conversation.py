@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc_client.conversation import REFUSALS_MAX, State
 from coordsvc_client.greeting import HELLO_WAIT_MS
+from coordsvc_client.requests import RETRY_MS_MIN
 from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, encode_frame
@@ -247,6 +248,21 @@ def test_one_that_tells_the_past_of_watches_a_few_at_a_time_is_not(open_talk):
         assert [frame[1] for frame in talk.sent(now) if frame[0] == ops.WATCH] == [1]
         talk.say([1, codes.OVERLOADED, 0, "x"], now=now)
         assert talk.conversation.farewell is None
+
+
+@pytest.mark.parametrize("answers_others", [True, False])
+def test_nor_is_one_that_gives_long_answers_a_few_at_a_time(open_talk, answers_others):
+    talk, requests = open_talk, open_talk.conversation.requests
+    last = requests.read(ops.GET, ("/a",), talk.done)
+    for _ in range(2 * REFUSALS_MAX):
+        now = 0 if requests.due == NEVER else requests.due
+        requests.wake(now)
+        other = requests.read(ops.GET, ("/a",), talk.done)
+        talk.sent(now)
+        answers = [[other.serial, codes.OK, 50, None]] * answers_others
+        talk.say(*answers, [last.serial, codes.OVERLOADED, 0, "x"], now=now)
+    assert (talk.conversation.farewell is None) == answers_others
+    assert not answers_others or requests.due - now == 2 * RETRY_MS_MIN
 
 
 def test_a_stopping_server_is_left_at_once(open_talk):

@@ -178,6 +178,13 @@ def test_answers_that_wait_to_be_sent_are_bounded(guest, monkeypatch):
     assert guest.hear()[0][1] == codes.OK, "what was there is sent"
 
 
+def test_a_ping_is_answered_behind_however_much(guest, monkeypatch):
+    monkeypatch.setattr(limits, "OUTBOX_BYTES_MAX", 1)
+    guest.read(ops.GET_ACL, "/")
+    guest.read(ops.PING)
+    assert [each[1] for each in guest.hear()] == [codes.OK, codes.OK]
+
+
 def test_listings_with_large_data_are_bounded_by_what_they_weigh(house, guest):
     guest.put("/big/one", bytes(limits.DATA_BYTES_MAX))
     guest.hear()
