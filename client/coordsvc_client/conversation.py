@@ -346,7 +346,8 @@ class Conversation:
             self._failed = self._failed or error
 
     def _receive_session_expired(self, request: Request, value: object) -> None:
-        self._session_end = codes.SESSION_EXPIRED
+        if self.session != ops.NO_SESSION:  # which has tried to write, and stays a reader
+            self._session_end = codes.SESSION_EXPIRED
         if request.consistency == MUTATION:
             self.requests.close(request)
             code = codes.OUTCOME_UNKNOWN if request.maybe else codes.SESSION_EXPIRED

@@ -19,6 +19,8 @@ from coordsvc_client.watching import Watch
 
 QUEUE_MAX: Final = 10_000
 """Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
+QUEUE_BYTES_MAX: Final = 128 * 1024 * 1024
+"""Of their data; the same happens beyond it."""
 TURNS_MAX: Final = 10
 """Of the loop, that a cancellation is given to reach a task: one for each task group on its way."""
 _new_event: Final[Callable[[tuple[object, ...]], Event]] = partial(tuple.__new__, Event)
@@ -66,6 +68,7 @@ class Inbox:
         self.mode = mode
         self.with_data = True
         self.events: deque[Event] = deque()
+        self._bytes = 0  # of their data, at most: to take an event does not count it off
         self.fault: CoordError | None = None
         self.watch: Watch | None = None
         self.waiting: list[asyncio.Future[None]] = []
@@ -97,6 +100,11 @@ class Inbox:
             self.watch = None
             self.link.poke()
 
+    def resume(self) -> None:
+        """Set the watch up again if it was cut, when all before the cut has been taken."""
+        if self.watch is None:
+            self.start(since=0, resync=True)
+
     def discard(self) -> None:
         """Take the watch down; the stream was collected as garbage, in whatever thread."""
         if not self.loop.is_closed():
@@ -121,11 +129,17 @@ class Inbox:
             self.wake()
 
     def _keep(self, event: Event) -> None:
-        if len(self.events) >= QUEUE_MAX:
+        if len(self.events) >= QUEUE_MAX or (event.data and self._is_too_much(len(event.data))):
             self.stop()  # the consumer learns of the cut once it has taken what is there
         else:
             self.events.append(event)
             self.wake()
+
+    def _is_too_much(self, more_bytes: int) -> bool:
+        self._bytes += more_bytes
+        if self._bytes > QUEUE_BYTES_MAX:
+            self._bytes = more_bytes + sum(len(event.data or b"") for event in self.events)
+        return self._bytes > QUEUE_BYTES_MAX
 
     def is_cancellation_due(self) -> bool:
         """Tell whether a lock's holder may be about to be cancelled: no event must overtake that.
@@ -164,8 +178,7 @@ class Inbox:
         """
         if self.fault is not None:
             raise self.fault
-        if self.watch is None:
-            self.start(since=0, resync=True)
+        self.resume()
         arrived = self.loop.create_future()
         self.waiting.append(arrived)
         return arrived

@@ -107,8 +107,17 @@ class WatchStream:
                 raise caller.error
 
     def pending(self) -> int:
-        """Return how many events are here already."""
-        return len(self._inbox.events)
+        """Return how many events are here already; 1 if only the error that ended the watch is.
+
+        Who polls with this, and never waits for an event, misses neither a `resync` nor the end.
+        """
+        inbox = self._inbox
+        if inbox.events or self._closed:
+            return len(inbox.events)
+        if inbox.fault is not None:
+            return 1
+        inbox.resume()
+        return 0
 
     async def __aenter__(self) -> Self:
         """Wait until a server has taken the watch up: no change after that is missed."""

@@ -95,7 +95,9 @@ async def test_a_leader_that_does_not_let_the_client_in_is_tried_seldom(trouble)
     cluster.leader, cluster.bytes_per_s = "n2", 100_000
     greet = cluster.greet
     if trouble == "it is full":
-        cluster.greet = lambda pipe, hello: greet(pipe, hello) if pipe.node == "n1" else pipe.close()
+        cluster.greet = lambda pipe, hello: (
+            greet(pipe, hello) if pipe.node == "n1" else pipe.close()
+        )
     else:
         cluster.addresses["n2"] = cluster.addresses["n1"]
     async with await cluster.connect(prefer_leader=True) as c:

@@ -18,7 +18,7 @@ from coordsvc_client import (
 )
 from coordsvc_client.client import TreeClient
 from coordsvc_client.session import SessionClient
-from coordsvc_client.wire import ops
+from coordsvc_client.wire import codes, ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -122,3 +122,14 @@ async def test_a_mistake_is_told_as_what_it_is():
     await c.close()
     with pytest.raises(Closed):
         await c.ready()
+
+
+@virtual
+async def test_a_client_without_a_session_gets_none_by_submitting_a_write():
+    cluster = FakeCluster()
+    async with await cluster.connect(session=False) as c:
+        heard = []
+        c.on_state(heard.append)
+        c.submit(ops.PUT, ("/a", b"", False, []), lambda code, *_: heard.append(code))
+        await asyncio.sleep(1)
+        assert (heard, cluster.sessions) == ([codes.SESSION_EXPIRED], {})

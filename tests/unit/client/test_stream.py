@@ -3,6 +3,7 @@ import asyncio
 import pytest
 
 from coordsvc_client import (
+    Closed,
     EventKind,
     inbox,
 )
@@ -59,6 +60,45 @@ async def test_a_consumer_that_is_too_slow_gets_what_fitted_and_then_a_resync():
         assert (await anext(events)).kind is EventKind.RESYNC
         await c.create("/later")
         assert (await anext(events)).path == "/later"
+
+
+async def polled(events):
+    """Return the kinds of the events that come within a moment, without waiting for one."""
+    kinds = []
+    for _ in range(2):
+        await asyncio.sleep(0.1)
+        while events.pending():
+            kinds.append((await anext(events)).kind)
+    return kinds
+
+
+@virtual
+async def test_who_only_polls_hears_of_a_cut_and_of_the_end(monkeypatch):
+    monkeypatch.setattr(inbox, "QUEUE_MAX", 1)
+    async with await FakeCluster().connect() as c, c.watch("/", recursive=True) as events:
+        await c.create("/a")
+        await c.create("/b")
+        assert await polled(events) == [EventKind.CREATED, EventKind.RESYNC]
+        await c.delete("/a")
+        assert await polled(events) == [EventKind.DELETED]
+        await c.close()
+        with pytest.raises(Closed):
+            await polled(events)
+    assert events.pending() == 0
+
+
+@virtual
+async def test_the_data_of_waiting_events_is_bounded_and_not_that_of_those_taken(monkeypatch):
+    monkeypatch.setattr(inbox, "QUEUE_BYTES_MAX", 200)
+    async with await FakeCluster().connect() as c:
+        await c.create("/a")
+        async with c.watch("/a") as events:
+            for _ in range(5):
+                await c.set("/a", bytes(100))
+                assert await polled(events) == [EventKind.CHANGED]
+            for _ in range(5):
+                await c.set("/a", bytes(100))
+            assert await polled(events) == [EventKind.CHANGED] * 2 + [EventKind.RESYNC]
 
 
 @virtual
