@@ -39,6 +39,7 @@ from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.telling import Telling
 from coordsvc.replica.writing import LogWrites
+from coordsvc.state.sessions import ZOOKEEPER_CLIENT
 from coordsvc.watch.paths import Watches
 
 HOUSEKEEPING_MS = 50  # not Final: a simulated day makes it longer
@@ -126,9 +127,9 @@ class Replica:
         self.desk.open(client, tag, internal_command(op, tag, *arguments))
 
     def attach(self, client: Client, session: SessionId, password: bytes) -> None:
-        """Attach `client` to a session it has; call when a linearizable read is confirmed."""
+        """Attach a native `client` to its session; call when a linearizable read is confirmed."""
         known = self.machine.sessions.by_id.get(session)
-        if known is None or known.ending is not None:
+        if known is None or known.ending is not None or known.client_name == ZOOKEEPER_CLIENT:
             client.rejected(codes.SESSION_EXPIRED, "there is no such session any more")
         elif known.password != password:
             client.rejected(codes.BAD_PASSWORD, "that is not the session's password")

@@ -15,6 +15,12 @@ from coordsvc.state.sweep import Sweep
 from coordsvc.state.turn import Outcome, Turn
 from coordsvc.state.znode import STAT_OWNER
 
+ZOOKEEPER_CLIENT: Final = "zookeeper"
+"""The client's name in the sessions of ZooKeeper clients, and in no others.
+
+A session goes on only in its own protocol. The server numbers the writes of a ZooKeeper client: a
+native one beside it could take a serial first, and its answer would be taken for the other's.
+"""
 _NO_PATHS: Final[dict[str, None]] = {}
 _NO_CLAIMS: Final[dict[Index, str]] = {}
 """What idle sessions, which are most, are seen to own: two dicts of each would take 160 bytes."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, SessionId
+from coordsvc.state.sessions import ZOOKEEPER_CLIENT
 from coordsvc_client.wire import codes, ops
 
 
@@ -66,6 +67,8 @@ def read_hello(value: object) -> Hello:
             codes.BAD_ARGUMENTS,
             f"a client's name has at most {limits.CLIENT_NAME_BYTES_MAX} bytes",
         )
+    if client_name == ZOOKEEPER_CLIENT:
+        raise HelloError(codes.BAD_ARGUMENTS, f"the name {client_name} is reserved: take another")
     if session < ops.NO_SESSION or last_revision < 0 or timeout_ms < 0:
         raise HelloError(codes.BAD_ARGUMENTS, "session, revision and timeout are not negative")
     if type(credentials) is not bytes or (credentials and b":" not in credentials):

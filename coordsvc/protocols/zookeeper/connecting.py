@@ -15,6 +15,7 @@ from coordsvc.protocols.zookeeper.records import (
     read_connect_request,
 )
 from coordsvc.replica.ports import Client
+from coordsvc.state.sessions import ZOOKEEPER_CLIENT
 
 
 class Connecting:
@@ -60,18 +61,20 @@ class Connecting:
                 ops.OPEN_ZOOKEEPER,
                 hall.new_password(),
                 self.timeout_ms,
-                "zookeeper",
+                ZOOKEEPER_CLIENT,
                 self._address,
             )
 
     def resume(self, talk: Client) -> bool:
         """Have `talk` take its session over, now that the state is known to be the latest.
 
-        False: there is no such session, or that is not its password.
+        False: there is no such session of a ZooKeeper client, or that is not its password.
         """
         request, replica = self._asked, self._hall.replica
         known = replica.machine.sessions.by_id.get(request.session)
-        if known is None or known.password != request.password:
+        if known is None or known.client_name != ZOOKEEPER_CLIENT:
+            return False
+        if known.password != request.password:
             return False
         # Else it could lapse while this is on its way into the log: behind the welcome.
         replica.touch(known.id, replica.now)

@@ -43,6 +43,7 @@ def test_a_connection_that_only_reads_needs_no_password():
         ([*GOOD, "bob:secret"], codes.BAD_ARGUMENTS),
         (changed(4, b"short"), codes.BAD_ARGUMENTS),
         (changed(4, bytes(limits.PASSWORD_BYTES_MAX + 1)), codes.BAD_ARGUMENTS),
+        (changed(7, "zookeeper"), codes.BAD_ARGUMENTS),
         (changed(5, -1), codes.BAD_ARGUMENTS),
         (changed(6, -1), codes.BAD_ARGUMENTS),
         (changed(7, "n" * (limits.CLIENT_NAME_BYTES_MAX + 1)), codes.BAD_ARGUMENTS),

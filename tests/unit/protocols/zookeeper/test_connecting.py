@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import pack_frame
+from tests.unit.replica.conftest import PASSWORD, FakeClient
 
 GONE = b"\0" * 4 + b"\0" * 4 + b"\0" * 8 + b"\0\0\0\x10" + bytes(16) + b"\0"
 
@@ -66,6 +67,23 @@ def test_a_wrong_password_is_told_apart_from_nothing_and_harms_nobody(house, gue
         assert other.frames() == [GONE]
         assert other.talk.closed
     assert not guest.talk.closed
+    assert guest.create("/a").error == 0
+
+
+def test_a_session_of_a_native_client_is_not_taken_over(house, stranger):
+    native = FakeClient(house.replica)
+    native.open()
+    house.turn()
+    stranger.greet(session=native.session, password=PASSWORD)
+    assert native.session
+    assert stranger.frames() == [GONE]
+
+
+def test_nor_does_a_native_client_get_in_beside_it(house, guest):
+    """It would choose serials, and what became of its writes be told as the other's."""
+    native = FakeClient(house.replica)
+    house.replica.attach(native, guest.session, guest.password)
+    assert not native.session
     assert guest.create("/a").error == 0
 
 
