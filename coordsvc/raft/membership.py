@@ -270,6 +270,10 @@ class Members:
                 return each
         raise AssertionError(f"membership at {index} is forgotten: {self._past}")
 
+    def nearest(self, index: Index) -> tuple[Index, Membership]:
+        """Return what `standing` does; if that is forgotten, the oldest that is not."""
+        return self.standing(max(index, self._past[0][0]))
+
     def committed(self, commit: Index) -> tuple[Index, Membership]:
         """Return the latest membership that is known to be committed, and where it stands.
 

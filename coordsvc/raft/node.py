@@ -187,6 +187,10 @@ class RaftNode:
         """Return the term at an index in `first_index - 1` .. `last_index`."""
         return self._core.log.term_at(index)
 
+    def membership_at(self, index: Index) -> tuple[Index, Membership]:
+        """Return the last membership up to `index`, or else the snapshot's, and where it stands."""
+        return self._core.members.nearest(index)
+
     def snapshot_meta(self, index: Index) -> SnapshotMeta:
         """Describe a snapshot of the state after applying `index`, which is in the log."""
         core = self._core

@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 
 from coordsvc.base.errors import VersionUnknown
 from coordsvc.base.ids import Index, Millis
-from coordsvc.raft.messages import COMMAND, RAFTS_OWN
+from coordsvc.raft.messages import COMMAND, NOOP, RAFTS_OWN
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica.checkpoints import Checkpoints
 from coordsvc.replica.desk import Desk
@@ -87,6 +87,8 @@ class Applying:
                             break
                 elif kind in RAFTS_OWN:
                     (machine.skip if seen is None else seen[1])(index, stamp_ms)
+                    if kind != NOOP:
+                        telling.tell_of_members()
                 else:
                     raise VersionUnknown(
                         f"entry {index} is of kind {kind}, which this program has not:"

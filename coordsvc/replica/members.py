@@ -133,22 +133,24 @@ class Members:
 
     def view(self) -> MembersView:
         """Return the membership in force, with what is known of each member."""
-        raft = self._raft
-        membership, index = raft.membership, raft.membership_index
+        return self.view_at(self._raft.membership_index)
+
+    def view_at(self, revision: Index) -> MembersView:
+        """Return the membership that was in force at `revision`, as far back as the log goes."""
+        index, membership = self._raft.membership_at(revision)
         members = [
             MemberView(
-                self._info_of(name),
+                self._completed(membership.info_of(name)),
                 is_voter(membership, name),
                 name in membership.voters_old and name not in membership.voters,
             )
             for name in members_of(membership)
         ]
-        return MembersView(index, index <= raft.commit, tuple(members))
+        return MembersView(index, index <= self._raft.commit, tuple(members))
 
-    def _info_of(self, name: NodeId) -> MemberInfo:
+    def _completed(self, info: MemberInfo) -> MemberInfo:
         """Return what the membership holds; until it does, what the member says itself."""
-        info = self._raft.membership.info_of(name)
-        heard = self._heard.get(name)
+        heard = self._heard.get(info.name)
         return info if heard is None or info.peer else _told(info, heard)
 
     @property

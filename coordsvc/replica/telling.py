@@ -7,12 +7,14 @@ from typing import Final, Protocol
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis, SessionId
-from coordsvc.base.vocabulary import codes
+from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.ports import Client
+from coordsvc.state.events import Event
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
+from coordsvc.state.special import CONFIG
 from coordsvc.watch.paths import Watches
 
 _FEW: Final = 16
@@ -67,6 +69,15 @@ class Telling:
         for session in applied.ended:
             self._liveness.ended(session)
             self._desk.ended(session)
+
+    def tell_of_members(self) -> None:
+        """Tell ZooKeeper clients that watch /zookeeper/config: a membership was just applied."""
+        machine = self._member.machine
+        node = machine.tree.nodes.get(CONFIG)
+        if node is not None:
+            changed = Event(ops.CHANGED, CONFIG, machine.revision, node.stat(), b"", node.acl)
+            for client, kind, event in self._watches.paths.match([changed]):
+                client.notify(kind, event)
 
     def _tell_of_locks(self, applied: Applied) -> None:
         for change in applied.lock_changes:

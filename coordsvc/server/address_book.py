@@ -30,16 +30,26 @@ class AddressBook:
 
     def peer(self, name: NodeId) -> list[Address]:
         """Return where to dial a member, the likeliest place first."""
-        places = [self._parsed(self._info_of(name).peer)]
-        configured = self._configured.get(name)
+        return self._peer_of(self._info_of(name))
+
+    def _peer_of(self, info: MemberInfo) -> list[Address]:
+        places = [self._parsed(info.peer)]
+        configured = self._configured.get(info.name)
         if configured is not None:
             places.append(configured.peer)
         return list(dict.fromkeys(place for place in places if place is not None))
 
     def client(self, name: NodeId) -> str:
         """Return where clients reach a member; the empty string if that is not known."""
-        configured = self._configured.get(name)
-        return self._info_of(name).client or (str(configured.client) if configured else "")
+        return self._client_of(self._info_of(name))
+
+    def _client_of(self, info: MemberInfo) -> str:
+        configured = self._configured.get(info.name)
+        return info.client or (str(configured.client) if configured else "")
+
+    def places_of(self, info: MemberInfo) -> tuple[str, str]:
+        """Return the addresses for peers and clients of a member, also of an earlier membership."""
+        return next(map(str, self._peer_of(info)), ""), self._client_of(info)
 
     def clients(self) -> list[str]:
         """Return where clients reach the members, this one first."""

@@ -70,8 +70,6 @@ class ClientPort:
         self.agreeing: set[asyncio.Task[None]] = set()
         self._loop = asyncio.get_running_loop()
         self.intake = Intake(monotonic_ms)
-        self.each_turn: Callable[[], None] = lambda: None
-        """What is to be done before answers are sent."""
         self.connections_max = min(CONNECTIONS_MAX, left_for_clients())
         self.per_host_max = per_host_max
         self.per_host: dict[str, int] = {}
@@ -154,7 +152,6 @@ class ClientPort:
         Answers go first. Those who are only told of events get them a slice at a time: a
         thousand writes in one go would keep heartbeats and everybody's requests waiting.
         """
-        self.each_turn()
         if self.zookeeper.surveys:
             go_on(self.zookeeper.surveys)
         for crowd in self._crowds:

@@ -16,7 +16,6 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.protocols.peer.conversation import PeerIdentity
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
-from coordsvc.protocols.zookeeper.reconfiguring import ConfigWatch
 from coordsvc.protocols.zookeeper.records import PASSWORD_BYTES
 from coordsvc.protocols.zookeeper.sasl import DigestMd5
 from coordsvc.raft.membership import Origin, is_sole_voter
@@ -109,7 +108,6 @@ class Server:
         self.clients = ClientPort(
             self.hall, self.zookeeper, self.driver, settings.connections_per_host_max
         )
-        self.clients.each_turn = ConfigWatch(self.zookeeper).look
         self.room = RoomWatch(self.driver, self.folder.log.free_bytes, log)
         self.quotas = QuotaWatch(self.replica, log)
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())

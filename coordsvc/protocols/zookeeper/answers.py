@@ -110,7 +110,7 @@ class Answers:
             missed = b"".join(
                 event_frame(kind, path)
                 for kind, path in self._watches_of(client).restore(
-                    watches, machine, self._replica.raft.membership_index
+                    watches, machine, self._replica.raft.membership_at(machine.revision)[0]
                 )
             )
             return missed + reply(xid, machine.revision, b"")  # not always -8: Java counts on

@@ -277,7 +277,7 @@ class ZooKeeperConversation(Client, Answering):
         elif op == numbers.SYNC:
             self._begin_sync(xid, frame)
         elif op == numbers.RECONFIG and not line.laters:
-            self._wait_for(begin(hall, xid, Reader(frame, 8), self.who, self.settle))
+            self._wait_for(begin(hall, xid, Reader(frame, 8), self.who, self))
         elif line.waiting:
             return self._put_off()
         elif op in ALONE:
@@ -459,7 +459,7 @@ class ZooKeeperConversation(Client, Answering):
         self._close()
 
     def serve(self, read: object) -> None:
-        """Go on with what has been confirmed: a sync, or the wish for a session."""
+        """Go on with what has been confirmed: a sync, a reconfig, or the wish for a session."""
         if self._stage == _CLOSED:
             return
         if isinstance(read, Later):

@@ -99,6 +99,7 @@ def config_text(members: Sequence[MemberFacts], revision: Index) -> str:
     lines = [
         f"server.{each.number}={each.peer}:{_election_port(each.peer)}:{each.role};{each.client}"
         for each in members
+        if each.peer  # of a founder that nobody has met, one who joined may know no address
     ]
     return "\n".join([*lines, f"version={revision:x}"])
 

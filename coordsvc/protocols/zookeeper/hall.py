@@ -58,8 +58,8 @@ class ZooKeeperHall:
     """Where the log ended when the server started."""
     new_sasl: Callable[[], DigestMd5 | None] = lambda: None
     """Begin an authentication with SASL; None: there are no users to show to be."""
-    config: Callable[[], bytes] = lambda: b""
-    """Return the text of /zookeeper/config."""
+    config: Callable[[Index], bytes] = lambda _revision: b""
+    """Return the text that /zookeeper/config has at a revision."""
     requests: dict[int, int] = field(default_factory=dict)
     """How many were taken, by opcode."""
     failures: dict[int, int] = field(default_factory=dict)

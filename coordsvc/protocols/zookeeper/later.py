@@ -10,13 +10,13 @@ from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 class Later:
     """One answer to come. What is asked behind it is answered after it."""
 
-    __slots__ = ("_body", "_error", "decided", "xid")
+    __slots__ = ("_error", "body", "decided", "xid")
 
     def __init__(self, xid: int, body: bytes = b"") -> None:
         """Expect an answer to `xid`, which has `body` unless it is decided otherwise."""
         self.xid = xid
         self.decided = False
-        self._body = body
+        self.body = body
         self._error = numbers.OK
 
     def decide(self, error: int = numbers.OK, body: bytes | None = None) -> None:
@@ -24,7 +24,7 @@ class Later:
         self.decided = True
         self._error = error
         if body is not None:
-            self._body = body
+            self.body = body
 
     def frame(self, hall: ZooKeeperHall) -> bytes:
         """Return the reply, which is to be sent now."""
@@ -32,4 +32,4 @@ class Later:
         zxid = hall.replica.machine.revision
         if self._error != numbers.OK:
             return failure(self.xid, zxid, hall.counted(self._error))
-        return reply(self.xid, zxid, self._body)
+        return reply(self.xid, zxid, self.body)

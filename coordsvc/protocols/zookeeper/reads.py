@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from coordsvc.base import limits
+from coordsvc.base.ids import Index
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.identity import names_of, shown_to
@@ -87,23 +88,23 @@ def node_at(machine: StateMachine, path: str, who: Who, wanted: int = acl.READ) 
 def data_of(hall: ZooKeeperHall, path: str, node: Znode) -> bytes:
     """Return the data and the stat of a node."""
     if path == special.CONFIG:
-        text = hall.config()
-        return pack_buffer(text) + _stat_of_config(hall, node, text)
+        return config_at(hall, node, hall.replica.applied)
     return pack_buffer(node.data) + stat_of(node)
 
 
 def stat_at(hall: ZooKeeperHall, path: str, node: Znode) -> bytes:
     """Return the stat of the node at `path`; the members' tells of their last change."""
     if path == special.CONFIG:
-        return _stat_of_config(hall, node, hall.config())
+        return config_at(hall, node, hall.replica.applied)[-STAT.size :]
     return stat_of(node)
 
 
-def _stat_of_config(hall: ZooKeeperHall, node: Znode, text: bytes) -> bytes:
-    fields = list(STAT.unpack(stat_of(node)))
-    fields[1], fields[8] = hall.replica.raft.membership_index, len(text)
+def config_at(hall: ZooKeeperHall, node: Znode, revision: Index) -> bytes:
+    """Return data and stat of /zookeeper/config at a revision that is committed."""
+    text, fields = hall.config(revision), list(STAT.unpack(stat_of(node)))
+    fields[1], fields[8] = hall.replica.raft.membership_at(revision)[0], len(text)
     fields[4] = fields[6] = -1
-    return STAT.pack(*fields)
+    return pack_buffer(text) + STAT.pack(*fields)
 
 
 class Reads:

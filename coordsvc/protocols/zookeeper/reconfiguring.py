@@ -1,21 +1,22 @@
-"""Changing the ensemble from a ZooKeeper client, and telling clients that it has changed."""
+"""Changing the ensemble from a ZooKeeper client."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Final
+from collections.abc import Mapping
+from typing import Final, Protocol
 
+from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.ensemble import BadConfigError, Reconfig, change_of, lacks_quorum
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
-from coordsvc.protocols.zookeeper.reads import data_of
+from coordsvc.protocols.zookeeper.reads import config_at
 from coordsvc.replica.changes import ANY_REVISION, Fault, MembersChange, MembersOutcome
+from coordsvc.replica.ports import Client
 from coordsvc.state import acl
 from coordsvc.state.acl import Who
-from coordsvc.state.events import Event
 from coordsvc.state.special import CONFIG
 from coordsvc.state.znode import Znode
 
@@ -30,10 +31,15 @@ _ERROR_OF: Final[Mapping[Fault, int]] = {
 """All others are bad arguments."""
 
 
-def begin(
-    hall: ZooKeeperHall, xid: int, reader: Reader, who: Who, settled: Callable[[Later], None]
-) -> Later:
-    """Take a reconfig; `settled` is called once what is returned is decided, if it is not yet."""
+class Asker(Client, Protocol):
+    """The conversation in which a reconfig came."""
+
+    def settle(self, later: Later) -> None:
+        """Go on: this answer is decided."""
+
+
+def begin(hall: ZooKeeperHall, xid: int, reader: Reader, who: Who, asker: Asker) -> Later:
+    """Take a reconfig; if what is returned is not decided yet, `asker` hears when it is."""
     later, raft = Later(xid), hall.replica.raft
     try:
         change = change_of(raft.membership, _read(reader))
@@ -48,9 +54,9 @@ def begin(
     elif lacks_quorum(raft.membership, change):
         later.decide(numbers.NEW_CONFIG_NO_QUORUM)
     elif change.add or change.promote or change.remove:
-        _change(hall, change, later, settled)
+        _change(hall, change, later, asker)
     elif change.expected in (ANY_REVISION, raft.membership_index):
-        later.decide(body=_present(hall))
+        later.decide(body=_config_at(hall, hall.replica.applied))
     else:
         later.decide(numbers.BAD_VERSION)
     return later
@@ -72,51 +78,29 @@ def _read(reader: Reader) -> Reconfig:
     )
 
 
-def _present(hall: ZooKeeperHall) -> bytes:
+def _config_at(hall: ZooKeeperHall, revision: Index) -> bytes:
     node = hall.replica.machine.tree.nodes.get(CONFIG)
-    return data_of(hall, CONFIG, node or Znode(b"", 0, 0))  # a native client's may have gone
+    return config_at(hall, node or Znode(b"", 0, 0), revision)  # a native client's may have gone
 
 
-def _change(
-    hall: ZooKeeperHall, change: MembersChange, later: Later, settled: Callable[[Later], None]
-) -> None:
+def _change(hall: ZooKeeperHall, change: MembersChange, later: Later, asker: Asker) -> None:
     def answered(outcome: MembersOutcome) -> None:
-        if outcome.fault is None:
-            later.decide(body=_present(hall))
-        else:
+        replica = hall.replica
+        if outcome.fault is not None:
             later.decide(_ERROR_OF.get(outcome.fault, numbers.BAD_ARGUMENTS))
-        settled(later)
+        elif replica.node in change.remove:  # it may never hear of the commit
+            later.decide(body=_config_at(hall, outcome.revision))
+        else:  # the answer waits until it is applied here: what is read behind it must show it
+            later.body = _config_at(hall, outcome.revision)
+            replica.read(
+                asker,
+                0,
+                later,
+                consistency=ops.SEQUENTIAL,
+                min_revision=outcome.revision,
+                now=replica.now,
+            )
+            return
+        asker.settle(later)
 
     hall.replica.change_members(change, answered)
-
-
-class ConfigWatch:
-    """Tells those who watch /zookeeper/config of a new text."""
-
-    __slots__ = ("_hall", "_index", "_text")
-
-    def __init__(self, hall: ZooKeeperHall) -> None:
-        self._hall = hall
-        self._index = -1
-        self._text: bytes | None = None
-
-    def look(self) -> None:
-        """Compare; to be called once a turn, and cheap if nothing has changed."""
-        raft = self._hall.replica.raft
-        index = raft.membership_index
-        if index == self._index or index > raft.commit:
-            return
-        self._index = index
-        text, before = self._hall.config(), self._text
-        self._text = text
-        if before is not None and text != before:
-            self._tell()
-
-    def _tell(self) -> None:
-        replica = self._hall.replica
-        node = replica.machine.tree.nodes.get(CONFIG)
-        if node is None:
-            return  # no ZooKeeper client has ever been here
-        event = Event(ops.CHANGED, CONFIG, replica.applied, node.stat(), b"", node.acl)
-        for listener, kind, told in replica.watches.paths.match([event]):
-            listener.notify(kind, told)

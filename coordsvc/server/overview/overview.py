@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 import coordsvc
+from coordsvc.base.ids import Index
 from coordsvc.protocols.zookeeper import ensemble
 from coordsvc.protocols.zookeeper.conversation import ZooKeeperConversation
 from coordsvc.protocols.zookeeper.operators.facts import (
@@ -57,7 +58,7 @@ class Overview:
     def attach(self) -> None:
         """Have words and /zookeeper/config answered from here."""
         self._server.clients.words = self._word
-        self._server.zookeeper.config = lambda: self.config_text().encode()
+        self._server.zookeeper.config = lambda revision: self._config_at(revision).encode()
 
     def _word(self, word: str) -> bytes | None:
         """Return the answer to a four-letter word; None if it is no such word."""
@@ -166,13 +167,12 @@ class Overview:
 
     def members(self) -> Sequence[MemberFacts]:
         """Return the ensemble; nobody if this server is alone."""
-        found = self._all_members()
+        found = self._members_of(self._replica.members.view())
         return found if len(found) > 1 else []
 
-    def _all_members(self) -> list[MemberFacts]:
-        book, view = self._server.book, self._replica.members.view()
-        names = [each.info.name for each in view.members]
-        places = {name: (next(map(str, book.peer(name)), ""), book.client(name)) for name in names}
+    def _members_of(self, view: MembersView) -> list[MemberFacts]:
+        book = self._server.book
+        places = {each.info.name: book.places_of(each.info) for each in view.members}
         return ensemble.members_of(view, places)
 
     def _member(self, name: str | None) -> MemberFacts | None:
@@ -190,10 +190,14 @@ class Overview:
         return self._member(self._replica.node)
 
     def config_text(self) -> str:
-        """Return what /zookeeper/config says. It is asked for with each read of that."""
-        view = self._replica.members.view()
+        """Return what /zookeeper/config says."""
+        return self._config_at(self._replica.applied)
+
+    def _config_at(self, revision: Index) -> str:
+        """Return what it says at `revision`. That is asked for with each read of it."""
+        view = self._replica.members.view_at(revision)
         if self._config[0] != view:
-            self._config = view, ensemble.config_text(self._all_members(), view.revision)
+            self._config = view, ensemble.config_text(self._members_of(view), view.revision)
         return self._config[1]
 
     # ------------------------------------------------------------------ settings, machine, disk

@@ -100,6 +100,12 @@ def test_all_but_the_newest_are_committed_whatever_is_known_of_the_commit_index(
     assert [members.committed(i) for i in (0, 8, 9)] == [(5, two), (5, two), (9, three)]
 
 
+def test_for_what_is_forgotten_the_nearest_is_the_oldest() -> None:
+    members, two = Members(3, ABC), Membership(("a", "b"))
+    members.append(5, two)
+    assert [members.nearest(i) for i in (0, 4, 5)] == [(3, ABC), (3, ABC), (5, two)]
+
+
 def test_a_truncation_brings_the_membership_before_back() -> None:
     members = Members(0, ABC)
     members.append(5, Membership(("a",)))

@@ -53,3 +53,10 @@ def test_the_hosts_of_all_members_are_named_once():
     assert book(MemberInfo("n2", 5, "10.0.0.1:7")).peer_hosts() == ["10.0.0.1", "10.0.0.2"]
     known = book(MemberInfo("n2", 5, "10.0.0.1:7", http="web.example:80"))
     assert "web.example" in known.http_hosts()
+
+
+def test_a_member_of_an_earlier_membership_is_where_that_one_says():
+    moved = book(MemberInfo("n1"), MemberInfo("n2", 5, "moved:1", "moved:2", "moved:3"))
+    assert moved.places_of(MemberInfo("n2", 5, "old:1", "old:2")) == ("old:1", "old:2")
+    assert moved.places_of(MemberInfo("n2")) == ("10.0.0.2:1", "10.0.0.2:2")
+    assert moved.places_of(MemberInfo("n7")) == ("", "")

@@ -70,6 +70,8 @@ def test_the_configuration_is_written_in_order_of_number():
         "version=1f"
     )
     assert config_text(members[:1], 5) == ""
+    unmet = members_of(view, places | {"n2": ("", "")})
+    assert config_text(unmet, 5) == config_text(members[1:], 5)
 
 
 @pytest.mark.parametrize(

@@ -124,7 +124,7 @@ def test_a_multi_read_that_would_copy_much_is_refused_as_a_whole(guest):
 
 
 def test_the_configuration_is_what_the_hall_says(house, guest):
-    house.hall.config = lambda: b"server.1=..."
+    house.hall.config = lambda _revision: b"server.1=..."
     answer = guest.get("/zookeeper/config")
     assert answer.reader.read_buffer() == b"server.1=..."
     assert (answer.stat.version, answer.stat.data_length) == (-1, 12)

@@ -1,14 +1,18 @@
 import pytest
 
-from coordsvc.protocols.zookeeper import numbers, records
+from coordsvc.protocols.zookeeper import numbers, reconfiguring, records
 from coordsvc.protocols.zookeeper.jute import LONG, pack_string
-from coordsvc.protocols.zookeeper.reconfiguring import ConfigWatch
-from coordsvc.replica.changes import Fault, MembersOutcome
+from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
 from coordsvc.state.special import CONFIG
 from coordsvc.state.znode import Znode
 from coordsvc_client.wire.identity import digest_of
 
 NEW = "server.4=h:1:2:participant;9"
+
+
+@pytest.fixture(autouse=True)
+def config(house):
+    house.hall.config = lambda at: b"since %d" % house.replica.raft.membership_at(at)[0]
 
 
 @pytest.fixture
@@ -48,7 +52,7 @@ def test_a_super_user_can_give_that_right_to_others(house, root, changes):
 
 def test_to_have_made_the_node_before_it_was_planted_gives_no_right(house, root, changes):
     house.replica.machine.tree.nodes[CONFIG] = Znode(b"server.9=elsewhere:1:1", 2, 0)
-    house.hall.config = lambda: b"server.1=..."
+    house.hall.config = lambda _revision: b"server.1=..."
     guest = house.guest()
     assert guest.get(CONFIG).reader.read_buffer() == b"server.1=..."
     guest.send(numbers.RECONFIG, body(NEW))
@@ -64,26 +68,35 @@ def test_what_makes_no_sense_is_a_bad_argument_and_bad_bytes_are_told(root, chan
     assert root.get("/").error == 0
 
 
-def test_a_change_is_answered_with_the_new_text_when_it_is_made(house, root, changes):
+def test_a_change_is_answered_with_the_new_text_when_it_is_applied_here(house, root, changes):
     root.send(numbers.RECONFIG, body(NEW, version=7))
-    root.send(numbers.EXISTS, records.pack_path_watch("/", False))
+    root.send(numbers.GET_DATA, records.pack_path_watch(CONFIG, False))
     assert root.hear() == [], "what is asked behind it waits"
     ((change, answer),) = changes
     assert change.expected == 7
     assert [info.name for info in change.add] == ["n4"]
-    house.hall.config = lambda: b"server.1=...\nversion=8"
-    answer(MembersOutcome(None, "", 8))
+    house.replica.raft.propose_membership(voters=("a",), learners=("b",), stamp_ms=0, now=house.now)
+    revision = house.decide()
+    answer(MembersOutcome(None, "", revision))
     made, behind = root.hear()
-    assert made.error == 0
-    assert made.reader.read_buffer() == b"server.1=...\nversion=8"
-    assert made.stat.version == -1
-    assert behind.error == 0
+    assert (made.error, made.zxid, made.stat.version) == (0, revision, -1)
+    assert shown(made) == shown(behind) == revision
+
+
+def test_a_server_that_is_removed_answers_without_waiting_for_the_commit(
+    house, root, changes, monkeypatch
+):
+    monkeypatch.setattr(reconfiguring, "change_of", lambda *_: MembersChange(remove=("a",)))
+    monkeypatch.setattr(reconfiguring, "lacks_quorum", lambda *_: False)
+    root.send(numbers.RECONFIG, body(leaving="1"))
+    changes[0][1](MembersOutcome(None, "", house.replica.applied + 1))
+    assert [made.error for made in root.hear()] == [0]
 
 
 def test_a_change_is_answered_also_when_the_node_that_tells_of_it_has_gone(house, root, changes):
     root.send(numbers.RECONFIG, body(NEW))
     del house.replica.machine.tree.nodes[CONFIG]  # a native client made it, with a TTL
-    changes[0][1](MembersOutcome(None, "", 8))
+    changes[0][1](MembersOutcome(None, "", 1))
     (made,) = root.hear()
     assert made.error == 0
 
@@ -122,36 +135,41 @@ def test_who_is_there_already_needs_no_change(house, root, changes):
 def test_a_client_that_is_gone_is_not_answered(root, changes):
     root.send(numbers.RECONFIG, body(NEW))
     root.talk.lost()
-    changes[0][1](MembersOutcome(None, "", 8))
+    changes[0][1](MembersOutcome(None, "", 1))
     assert root.hear() == []
 
 
-def test_watchers_are_told_of_a_new_text_and_only_then(house, monkeypatch):
-    texts = [b"one"]
-    house.hall.config = lambda: texts[-1]
-    watch = ConfigWatch(house.hall)
-    guest = house.guest()
-    guest.get("/zookeeper/config", watch=True)
-    watch.look()
-    index = [5]
-    monkeypatch.setattr(
-        type(house.replica.raft), "membership_index", property(lambda _raft: index[0])
-    )
-    watch.look()
-    assert guest.hear() == [], "the text is the same"
-    texts.append(b"two")
-    index[0] = 10**9
-    watch.look()
-    assert guest.hear() == [], "it is not decided yet"
-    index[0] = house.replica.raft.commit
-    watch.look()
-    (told,) = guest.hear()
-    assert told.event == (numbers.NODE_DATA_CHANGED, "/zookeeper/config")
+def shown(answer):
+    """Return which membership an answer shows, by its data and by its stat alike."""
+    assert answer.reader.read_buffer() == b"since %d" % answer.stat.mzxid
+    return answer.stat.mzxid
+
+
+def test_watchers_are_told_of_a_change_before_any_answer_shows_it(house, guest):
+    before = shown(guest.get(CONFIG, watch=True))
+    house.replica.raft.propose_membership(voters=("a",), learners=("b",), stamp_ms=0, now=house.now)
+    made = house.decide()
+    guest.send(numbers.GET_DATA, records.pack_path_watch(CONFIG, False))
+    guest.send(numbers.SET_DATA, records.pack_set_data("/", b"", -1))
+    guest.send(numbers.GET_DATA, records.pack_path_watch(CONFIG, False))
+    old, told, _written, new = guest.hear()
+    assert (shown(old), shown(new)) == (before, made)
+    assert told.event == (numbers.NODE_DATA_CHANGED, CONFIG)
+
+
+def test_a_change_that_is_not_committed_is_neither_shown_nor_told(house, guest):
+    seen = guest.get(CONFIG)
+    house.replica.raft.propose_membership(voters=("a", "b"), learners=(), stamp_ms=0, now=house.now)
+    house.turn()
+    assert house.replica.raft.membership_index > house.replica.applied
+    watches = records.SetWatches(seen.zxid, [CONFIG], [], [], [], [])
+    guest.ask(numbers.SET_WATCHES2, records.pack_set_watches(watches, numbers.SET_WATCHES2), xid=-8)
+    assert guest.events == []
+    assert shown(guest.get(CONFIG)) == shown(seen) == guest.exists(CONFIG).stat.mzxid
 
 
 def test_a_change_that_was_missed_is_told_to_who_brings_the_watch(house):
     raft = house.replica.raft
-    house.hall.config = lambda: b"since %d" % raft.membership_index
     guest = house.guest()
     seen = guest.get(CONFIG, watch=True).zxid
     guest.talk.lost()

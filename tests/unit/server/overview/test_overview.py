@@ -114,7 +114,8 @@ async def test_the_text_of_the_ensemble_is_made_anew_when_its_members_change(
     made = []
     monkeypatch.setattr(ensemble, "config_text", lambda _all, at: made.append(at) or f"of {at}")
     assert overview.config_text() == overview.config_text() == f"of {made[0]}"
-    monkeypatch.setattr(type(node.server.replica.raft), "membership_index", 77)
+    raft = node.server.replica.raft
+    monkeypatch.setattr(type(raft), "membership_at", lambda _raft, _at: (77, raft.membership))
     assert overview.config_text() == overview.config_text() == "of 77"
     assert len(made) == 2
 
