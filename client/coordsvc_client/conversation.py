@@ -386,6 +386,8 @@ class Conversation:
         self._see(revision)
         if self.lease.proved_at != self._hello_at:
             self._ping(now)
+        else:
+            self.requests.go_on()
 
     def _learn_servers(self, rest: list[object]) -> None:
         """Take where the members are; a server of before says nothing of it."""
@@ -436,7 +438,7 @@ class Conversation:
 
     def _ping(self, now: int) -> None:
         """Ask for a proof of the lease, ahead of everything that waits to be sent."""
-        self.requests.read(ops.PING, (), ignore).bound = True
+        self.requests.read(ops.PING, (), self.requests.go_on).bound = True
         self.requests.put_first()
         self.lease.pinged(now)
 

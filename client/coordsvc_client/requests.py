@@ -6,6 +6,7 @@ open is sent again in the order of the serials, and the cluster recognises what 
 
 from __future__ import annotations
 
+import bisect
 import heapq
 from collections import deque
 from collections.abc import Callable
@@ -17,6 +18,13 @@ from coordsvc_client.wire.framing import FRAME_BYTES_MAX, HEADS, SHORT_BYTES, he
 
 WINDOW: Final = 1024
 """Requests on the wire at once; half of what a server takes from one connection."""
+WINDOW_MIN: Final = 8
+"""To which it closes where answers are long: a server takes so many of the longest at a time."""
+WINDOW_BYTES: Final = 4 * 1024 * 1024
+"""Of long requests on the wire. An answer proves the lease only for when its request was sent, and
+a ping waits behind them: so what leaves together must be done well within a session's timeout."""
+LONG_BYTES: Final = WINDOW_BYTES // WINDOW
+"""Shorter requests are not counted in that."""
 BACKLOG_MAX: Final = 100_000
 """Requests without an answer, sent or not; no more should be asked."""
 TIDY_SLACK: Final = 256
@@ -84,9 +92,13 @@ class RequestQueue:
         "_closed",
         "_delayed",
         "_got_on_at",
+        "_is_held",
+        "_long",
+        "_long_bytes",
         "_next_sweep",
         "_oldest",
         "_serial",
+        "_window",
         "due",
         "in_flight",
         "open",
@@ -102,6 +114,10 @@ class RequestQueue:
         self.unsent: deque[Request] = deque()
         """Those that `fill` may take, and some that are closed."""
         self._delayed: list[tuple[int, int, Request]] = []
+        self._long: deque[tuple[Request, int]] = deque()  # sent, with their sizes; some are back
+        self._long_bytes = 0
+        self._window = WINDOW
+        self._is_held = False
         self._oldest = 0  # no open mutation has a lower serial
         self._closed = 0  # how many were, at the last refusal
         self._got_on_at = -1  # when a refusal last found more of them closed
@@ -179,7 +195,11 @@ class RequestQueue:
         Reads that must not go back in time ask for `revision` at least.
         """
         unsent = self.unsent
-        room = WINDOW - self.in_flight
+        room = self._window - self.in_flight
+        if self._is_held or (self._long and self._is_heavy()):
+            room = 0
+        elif self._window < WINDOW and room > 0:
+            self._window += 1
         floor = 0  # the same for all that leave together
         # A ping may exceed the window: it finds out why that does not move.
         while unsent and (room > 0 or unsent[0].op == ops.PING):
@@ -209,7 +229,24 @@ class RequestQueue:
             request.sends += 1
             self.in_flight += 1
             room -= 1
-            out.append((HEADS[size] if size < SHORT_BYTES else head_of(size)) + body)
+            if size < SHORT_BYTES:
+                out.append(HEADS[size] + body)
+                continue
+            out.append(head_of(size) + body)
+            if size >= LONG_BYTES:
+                self._long.append((request, size))
+                self._long_bytes += size
+                room = 0 if self._is_heavy() else room
+
+    def _is_heavy(self) -> bool:
+        """Tell whether the long requests on the wire fill the window."""
+        while self._long and not self._long[0][0].in_flight:
+            self._long_bytes -= self._long.popleft()[1]
+        return self._long_bytes >= WINDOW_BYTES
+
+    def go_on(self, _code: int = 0, _revision: int = 0, _value: object = None) -> None:
+        """Send what `requeue` has held back: the lease is seen to. Can hear a ping's answer."""
+        self._is_held = False
 
     def _refuse(self, request: Request, code: int, text: str) -> None:
         """End a request that no server could take."""
@@ -229,8 +266,9 @@ class RequestQueue:
     def retry(self, request: Request, code: int, now: int) -> None:
         """Send a refused request again a little later, and later with each refusal in a row.
 
-        A server that takes long answers a few at a time is sound: while others are answered, the
-        row begins anew. The pasts of watches are told in turns with all clients, and keep waiting.
+        A server that gives long answers a few at a time is sound. While others are answered the
+        window closes instead, and the request gets its place back: or those who come back for more
+        would always be first. The pasts of watches are told in turns with all clients, and wait.
         """
         assert request.in_flight
         request.in_flight = False
@@ -239,8 +277,13 @@ class RequestQueue:
         closed = self._serial - len(self.open)
         if closed != self._closed:
             self._closed, self._got_on_at = closed, now
-        is_next = code == codes.OVERLOADED and self._got_on_at >= request.sent_at
-        request.refusals = 1 if is_next and request.op != ops.WATCH else request.refusals + 1
+        is_sound = code == codes.OVERLOADED and self._got_on_at >= request.sent_at
+        if is_sound and request.op not in (ops.WATCH, ops.PING):
+            request.refusals = 0
+            self._window = max(self._window // 2, WINDOW_MIN)
+            bisect.insort(self.unsent, request, key=lambda each: each.serial)
+            return
+        request.refusals += 1
         wait_ms = min(RETRY_MS_MIN << min(request.refusals, 10), RETRY_MS_MAX)
         heapq.heappush(self._delayed, (now + wait_ms, request.serial, request))
         self.due = min(self.due, now + wait_ms)
@@ -252,7 +295,14 @@ class RequestQueue:
         self.in_flight = 0
 
     def requeue(self) -> None:
-        """Line everything open up again after the connection; what was on the wire is in doubt."""
+        """Line everything open up again after the connection; what was on the wire is in doubt.
+
+        If some of that was long, only pings leave until `go_on`: a server that has too much ends
+        the connection at a mutation, and the lease would go unproved from one to the next.
+        """
+        self._is_held = self._is_held or any(request.open for request, _size in self._long)
+        self._long.clear()
+        self._long_bytes, self._window = 0, WINDOW
         self._delayed.clear()
         self.due = self._next_sweep
         for request in list(self.open.values()):
@@ -301,6 +351,8 @@ class RequestQueue:
         """Line up what is to be tried again; give up what is past its deadline."""
         while self._delayed and self._delayed[0][0] <= now:
             self.unsent.append(heapq.heappop(self._delayed)[2])
+            if self.unsent[-1].op == ops.PING:  # all others may be waiting for its answer
+                self.put_first()
         if now >= self._next_sweep:
             self._sweep(now)
         self.due = min(self._next_sweep, self._delayed[0][0] if self._delayed else NEVER)

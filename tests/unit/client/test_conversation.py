@@ -4,7 +4,6 @@ import pytest
 
 from coordsvc_client.conversation import REFUSALS_MAX, State
 from coordsvc_client.greeting import HELLO_WAIT_MS
-from coordsvc_client.requests import RETRY_MS_MIN
 from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, encode_frame
@@ -262,7 +261,6 @@ def test_nor_is_one_that_gives_long_answers_a_few_at_a_time(open_talk, answers_o
         answers = [[other.serial, codes.OK, 50, None]] * answers_others
         talk.say(*answers, [last.serial, codes.OVERLOADED, 0, "x"], now=now)
     assert (talk.conversation.farewell is None) == answers_others
-    assert not answers_others or requests.due - now == 2 * RETRY_MS_MIN
 
 
 def test_a_stopping_server_is_left_at_once(open_talk):

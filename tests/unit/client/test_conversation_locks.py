@@ -3,6 +3,7 @@
 import pytest
 
 from coordsvc_client.claims import ClaimState
+from coordsvc_client.requests import LONG_BYTES
 from coordsvc_client.wire import codes, ops
 
 
@@ -147,3 +148,39 @@ def test_a_refused_acquire_tells_why(open_talk):
     open_talk.say([1, codes.LOCKED, 60, None])
     assert changes == [ClaimState.GONE]
     assert claim.code == codes.LOCKED
+
+
+def with_a_long_write_in_doubt(talk):
+    talk.conversation.requests.mutate(ops.SET, ("/a", bytes(LONG_BYTES), -1, []), talk.done)
+    talk.sent()
+    talk.conversation.end(10)
+
+
+@pytest.mark.parametrize("refusal", [codes.NO_QUORUM, codes.OVERLOADED])
+def test_the_lease_is_proved_before_a_long_write_is_sent_again(open_talk, refusal):
+    """A server that has too much already ends the connection at the write."""
+    talk = open_talk
+    with_a_long_write_in_doubt(talk)
+    talk.conversation.begin(20)
+    assert [frame[0] for frame in talk.sent(20)] == [ops.HELLO]
+    talk.welcome(now=30)
+    talk.conversation.requests.close(talk.conversation.requests.read(ops.GET, ("/",), talk.done))
+    (ping,) = talk.sent(30)
+    talk.say([ping[1], refusal, 50, "x"], now=40)
+    talk.conversation.wake(200)
+    assert talk.sent(200) == [ping]
+    talk.say([ping[1], codes.OK, 50, None], now=210)
+    assert [frame[0] for frame in talk.sent(210)] == [ops.SET]
+    assert talk.conversation.lease.proved_at == 200
+
+
+def test_a_new_session_is_proof_enough(open_talk):
+    talk = open_talk
+    with_a_long_write_in_doubt(talk)
+    talk.conversation.begin(20)
+    talk.say([ops.GOODBYE, codes.SESSION_EXPIRED, "x"], now=30)
+    talk.conversation.end(30)
+    talk.conversation.begin(40)
+    talk.conversation.requests.read(ops.GET, ("/",), talk.done)
+    talk.welcome(session=78, now=50)
+    assert [frame[0] for frame in talk.sent(50)] == [ops.HELLO, ops.GET]

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc_client.requests import WINDOW, RequestQueue
+from coordsvc_client.requests import LONG_BYTES, WINDOW, WINDOW_BYTES, WINDOW_MIN, RequestQueue
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, FrameSplitter, decode
@@ -48,6 +48,46 @@ def test_no_more_than_the_window_is_on_the_wire():
     assert sent(requests) == []
     requests.close(requests.open[1])
     assert [request[1] for request in sent(requests)] == [WINDOW + 1]
+
+
+def test_nor_more_bytes_of_long_requests_but_for_a_ping():
+    requests = RequestQueue()
+    for _ in range(20):
+        requests.mutate(ops.SET, ("/a", bytes(WINDOW_BYTES // 8), -1, []), record([]))
+    assert (len(sent(requests)), sent(requests)) == (8, [])
+    requests.read(ops.PING, (), record([]))
+    requests.put_first()
+    assert [request[0] for request in sent(requests)] == [ops.PING]
+    requests.close(requests.open[1])
+    assert [request[1] for request in sent(requests)] == [9]
+
+
+def test_long_answers_close_the_window_and_are_asked_for_in_their_order():
+    requests = RequestQueue()
+    reads = [requests.read(ops.GET, ("/a",), record([])) for _ in range(100)]
+    sent(requests)
+    requests.close(reads[0])
+    requests.read(ops.GET, ("/a",), record([]))
+    for request in reads[1:]:
+        requests.retry(request, codes.OVERLOADED, 0)
+    assert [request[1] for request in sent(requests)] == list(range(2, 2 + WINDOW_MIN))
+    for request in reads[1 : 1 + WINDOW_MIN]:
+        requests.close(request)
+    assert len(sent(requests)) == WINDOW_MIN + 1, "it opens again"
+    requests.requeue()
+    assert len(sent(requests)) == len(requests.open), "and all the way on another connection"
+
+
+@pytest.mark.parametrize(("size", "is_answered"), [(100, False), (LONG_BYTES, True)])
+def test_only_a_long_request_in_doubt_holds_back_what_is_sent_again(size, is_answered):
+    requests = RequestQueue()
+    first = requests.mutate(ops.SET, ("/a", bytes(size), -1, []), record([]))
+    requests.mutate(ops.CLOSE, (), record([]))
+    sent(requests)
+    if is_answered:
+        requests.close(first)
+    requests.requeue()
+    assert len(sent(requests)) == len(requests.open)
 
 
 def test_a_ping_may_exceed_the_window():
