@@ -161,6 +161,8 @@ def test_the_lease_is_proved_before_a_long_write_is_sent_again(open_talk, refusa
     """A server that has too much already ends the connection at the write."""
     talk = open_talk
     with_a_long_write_in_doubt(talk)
+    talk.conversation.begin(15)
+    talk.conversation.end(15)
     talk.conversation.begin(20)
     assert [frame[0] for frame in talk.sent(20)] == [ops.HELLO]
     talk.welcome(now=30)

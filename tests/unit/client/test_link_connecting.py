@@ -107,3 +107,20 @@ async def test_a_leader_that_does_not_let_the_client_in_is_tried_seldom(trouble)
         await asyncio.sleep(59)
         assert states.count(State.SUSPENDED) == 3
         assert c.address.host == "n1"
+
+
+@virtual
+async def test_one_that_did_let_it_in_is_gone_back_to_without_a_pause():
+    cluster = FakeCluster(("n1", "n2"))
+    cluster.leader = "n2"
+    async with await cluster.connect(prefer_leader=True) as c:
+        await asyncio.sleep(0.1)
+        cluster.down.add("n2")
+        cluster.frozen.add("n1")  # it finds n1, whose welcome comes when n2 is back
+        cluster.drop()
+        await asyncio.sleep(0.2)
+        cluster.down.clear()
+        cluster.greet(cluster.pipes[0], cluster.hellos[-1])
+        cluster.frozen.clear()
+        await asyncio.sleep(2)
+        assert c.address.host == "n2"
