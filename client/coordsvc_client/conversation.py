@@ -225,11 +225,12 @@ class Conversation:
 
     def data_to_send(self, now: int) -> bytes:
         """Return the bytes to send now; requests count as sent at `now`."""
-        if self.requests.unsent and self._may_send and not self.draining:
-            self.requests.fill(self._out, self.revision, now)
+        requests = self.requests
+        if (requests.unsent or requests.next_round) and self._may_send and not self.draining:
+            requests.fill(self._out, self.revision, now)
         if not self._out:
             return NO_BYTES
-        if self.requests.in_flight:
+        if requests.in_flight:
             self.silence.asked(now)
         data = NO_BYTES.join(self._out)
         self._out.clear()

@@ -6,7 +6,6 @@ open is sent again in the order of the serials, and the cluster recognises what 
 
 from __future__ import annotations
 
-import bisect
 import heapq
 from collections import deque
 from collections.abc import Callable
@@ -18,8 +17,6 @@ from coordsvc_client.wire.framing import FRAME_BYTES_MAX, HEADS, SHORT_BYTES, he
 
 WINDOW: Final = 1024
 """Requests on the wire at once; half of what a server takes from one connection."""
-WINDOW_MIN: Final = 8
-"""To which it closes where answers are long: a server takes so many of the longest at a time."""
 WINDOW_BYTES: Final = 4 * 1024 * 1024
 """Of long requests on the wire. An answer proves the lease only for when its request was sent, and
 a ping waits behind them: so what leaves together must be done well within a session's timeout."""
@@ -85,6 +82,10 @@ class Request:
         self.refusals: int = 0
 
 
+def _is_plain_read(request: Request) -> bool:
+    return request.consistency != MUTATION and request.op not in (ops.WATCH, ops.PING)
+
+
 class RequestQueue:
     """All requests without an answer, sent or not."""
 
@@ -97,10 +98,11 @@ class RequestQueue:
         "_long_bytes",
         "_next_sweep",
         "_oldest",
+        "_round",
         "_serial",
-        "_window",
         "due",
         "in_flight",
+        "next_round",
         "open",
         "unsent",
     )
@@ -113,10 +115,12 @@ class RequestQueue:
         """Those without an answer, by serial."""
         self.unsent: deque[Request] = deque()
         """Those that `fill` may take, and some that are closed."""
+        self.next_round: list[Request] = []
+        """Reads for whose answers the server had no room, and those asked since; for `fill` too."""
+        self._round: list[Request] = []  # the reads on the wire when the first was refused
         self._delayed: list[tuple[int, int, Request]] = []
         self._long: deque[tuple[Request, int]] = deque()  # sent, with their sizes; some are back
         self._long_bytes = 0
-        self._window = WINDOW
         self._is_held = False
         self._oldest = 0  # no open mutation has a lower serial
         self._closed = 0  # how many were, at the last refusal
@@ -194,12 +198,10 @@ class RequestQueue:
 
         Reads that must not go back in time ask for `revision` at least.
         """
+        if self.next_round:
+            self._read_in_rounds()
         unsent = self.unsent
-        room = self._window - self.in_flight
-        if self._is_held or (self._long and self._is_heavy()):
-            room = 0
-        elif self._window < WINDOW and room > 0:
-            self._window += 1
+        room = 0 if self._is_held or (self._long and self._is_heavy()) else WINDOW - self.in_flight
         floor = 0  # the same for all that leave together
         # A ping may exceed the window: it finds out why that does not move.
         while unsent and (room > 0 or unsent[0].op == ops.PING):
@@ -238,6 +240,18 @@ class RequestQueue:
                 self._long_bytes += size
                 room = 0 if self._is_heavy() else room
 
+    def _read_in_rounds(self) -> None:
+        """Keep reads back until those on the wire are through; then line them up, oldest first.
+
+        Else those who come back for more are always first, and the server never has room: its
+        answers, and that to a ping, would prove the lease only for long ago.
+        """
+        self.next_round += [request for request in self.unsent if _is_plain_read(request)]
+        self.unsent = deque(request for request in self.unsent if not _is_plain_read(request))
+        if not any(request.in_flight for request in self._round):
+            self.unsent += sorted(self.next_round, key=lambda request: request.serial)
+            self.next_round, self._round = [], []
+
     def _is_heavy(self) -> bool:
         """Tell whether the long requests on the wire fill the window."""
         while self._long and not self._long[0][0].in_flight:
@@ -266,9 +280,8 @@ class RequestQueue:
     def retry(self, request: Request, code: int, now: int) -> None:
         """Send a refused request again a little later, and later with each refusal in a row.
 
-        A server that gives long answers a few at a time is sound. While others are answered the
-        window closes instead, and the request gets its place back: or those who come back for more
-        would always be first. The pasts of watches are told in turns with all clients, and wait.
+        A server that gives long answers a few at a time is sound: while it answers others, a read
+        is only left for the next round.
         """
         assert request.in_flight
         request.in_flight = False
@@ -278,10 +291,11 @@ class RequestQueue:
         if closed != self._closed:
             self._closed, self._got_on_at = closed, now
         is_sound = code == codes.OVERLOADED and self._got_on_at >= request.sent_at
-        if is_sound and request.op not in (ops.WATCH, ops.PING):
+        if is_sound and _is_plain_read(request):
+            if not self.next_round:
+                self._round = [r for r in self.open.values() if r.in_flight and _is_plain_read(r)]
             request.refusals = 0
-            self._window = max(self._window // 2, WINDOW_MIN)
-            bisect.insort(self.unsent, request, key=lambda each: each.serial)
+            self.next_round.append(request)
             return
         request.refusals += 1
         wait_ms = min(RETRY_MS_MIN << min(request.refusals, 10), RETRY_MS_MAX)
@@ -302,7 +316,8 @@ class RequestQueue:
         """
         self._is_held = self._is_held or any(request.open for request, _size in self._long)
         self._long.clear()
-        self._long_bytes, self._window = 0, WINDOW
+        self._long_bytes = 0
+        self.next_round, self._round = [], []
         self._delayed.clear()
         self.due = self._next_sweep
         for request in list(self.open.values()):

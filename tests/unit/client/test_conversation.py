@@ -263,6 +263,14 @@ def test_nor_is_one_that_gives_long_answers_a_few_at_a_time(open_talk, answers_o
     assert (talk.conversation.farewell is None) == answers_others
 
 
+def test_a_read_that_had_no_room_leaves_again_although_nothing_new_is_asked(open_talk):
+    for _ in range(2):
+        open_talk.conversation.requests.read(ops.GET, ("/a",), open_talk.done)
+    open_talk.sent()
+    open_talk.say([1, codes.OK, 50, None], [2, codes.OVERLOADED, 0, "x"])
+    assert [frame[1] for frame in open_talk.sent()] == [2]
+
+
 def test_a_stopping_server_is_left_at_once(open_talk):
     open_talk.conversation.requests.read(ops.GET, ("/a",), open_talk.done)
     open_talk.sent()

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc_client.requests import LONG_BYTES, WINDOW, WINDOW_BYTES, WINDOW_MIN, RequestQueue
+from coordsvc_client.requests import LONG_BYTES, WINDOW, WINDOW_BYTES, RequestQueue
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, FrameSplitter, decode
@@ -62,20 +62,41 @@ def test_nor_more_bytes_of_long_requests_but_for_a_ping():
     assert [request[1] for request in sent(requests)] == [9]
 
 
-def test_long_answers_close_the_window_and_are_asked_for_in_their_order():
+def crowded(count):
+    """Return a queue and its reads: the first is answered, the last on the wire, others refused."""
     requests = RequestQueue()
-    reads = [requests.read(ops.GET, ("/a",), record([])) for _ in range(100)]
+    reads = [requests.read(ops.GET, ("/a",), record([])) for _ in range(count)]
     sent(requests)
     requests.close(reads[0])
-    requests.read(ops.GET, ("/a",), record([]))
-    for request in reads[1:]:
+    for request in reversed(reads[1:-1]):
         requests.retry(request, codes.OVERLOADED, 0)
-    assert [request[1] for request in sent(requests)] == list(range(2, 2 + WINDOW_MIN))
-    for request in reads[1 : 1 + WINDOW_MIN]:
-        requests.close(request)
-    assert len(sent(requests)) == WINDOW_MIN + 1, "it opens again"
+    return requests, reads
+
+
+def test_reads_that_had_no_room_wait_for_those_on_the_wire_and_are_first_then():
+    requests, reads = crowded(5)
+    requests.read(ops.GET, ("/a",), record([]))
+    assert sent(requests) == []
+    requests.close(reads[-1])
+    assert [request[1] for request in sent(requests)] == [2, 3, 4, 6]
+    requests.read(ops.GET, ("/a",), record([]))
+    assert len(sent(requests)) == 1, "nothing waits unless more is refused"
+
+
+def test_nothing_but_reads_waits_for_them():
+    requests, reads = crowded(WINDOW)
+    for op in (ops.GET, ops.GET, ops.PING, ops.WATCH):
+        requests.read(op, (), record([]))
+    assert [request[0] for request in sent(requests)] == [ops.PING, ops.WATCH]
+    requests.mutate(ops.CLOSE, (), record([]))
+    requests.close(reads[-1])
+    assert sent(requests)[0][0] == ops.CLOSE
+
+
+def test_on_another_connection_each_of_them_is_sent_once():
+    requests, _reads = crowded(5)
     requests.requeue()
-    assert len(sent(requests)) == len(requests.open), "and all the way on another connection"
+    assert [request[1] for request in sent(requests)] == [2, 3, 4, 5]
 
 
 @pytest.mark.parametrize(("size", "is_answered"), [(100, False), (LONG_BYTES, True)])
