@@ -21,6 +21,7 @@ from coordsvc.state.machine import StateMachine
 from coordsvc.state.node_table import NodeTable
 from coordsvc.state.sessions import Session
 from coordsvc.state.turn import Outcome
+from coordsvc.state.znode import Znode
 
 _ITEM_BYTES = 150
 """What an item of a listing with data weighs beside its data: its stat, roughly."""
@@ -55,7 +56,10 @@ class Pages:
     def keep(self, path: str, cursor: Index, listed: list[str], rules: Acl | None = None) -> None:
         """Keep a list for the next page, with the `rules` of its node, which it may outlive."""
         if (path, cursor) in self._lists:
-            return
+            before = self._lists[path, cursor][0]
+            if len(before) == len(listed):
+                return
+            self._names -= len(before)
         self._lists[path, cursor] = listed, rules
         self._names += len(listed)
         names_max = limits.CURSOR_NAMES_MAX + max(len(each) for each, _ in self._lists.values())
@@ -121,16 +125,17 @@ def children(
     if _is_denied(machine, path, who):
         return codes.DENIED, None
     node = machine.tree.nodes.get(path)
-    if cursor and (node is None or node.pzxid != cursor):
+    if cursor and (node is None or _cursor_of(node) != cursor):
         listed = pages.find(path, cursor, who)
         if listed is None:
             return codes.CURSOR_LOST, None
     elif node is None:
         return codes.NO_NODE, None
     else:
-        cursor = node.pzxid
+        cursor = _cursor_of(node)
         listed = pages.find(path, cursor)
-        if listed is None:
+        # What is planted (`special`) comes without a new pzxid.
+        if listed is None or len(listed) != len(node.children or ()):
             listed = sorted(node.children or ())
     start = bisect_right(listed, paths.join(path, after)) if after is not None else 0
     items: list[Value]
@@ -143,6 +148,11 @@ def children(
     if not is_last or len(listed) - len(items) > _FEW:
         pages.keep(path, cursor, listed, node.acl if node is not None else None)
     return codes.OK, (items, 0 if is_last else cursor)
+
+
+def _cursor_of(node: Znode) -> Index:
+    """Return the pzxid, but not the 0 of a planted node: that would mean the last page."""
+    return node.pzxid or 1
 
 
 def _fitting(listed: list[str], start: int, stop: int) -> int:

@@ -45,6 +45,21 @@ def test_children_come_sorted_in_pages_of_one_revision(cell, pages):
     assert page(cell, pages, "/p")[1][0] == ["a", "b", "c", "cc", "d", "f", "g"]
 
 
+def test_what_is_planted_is_listed_at_once_and_page_by_page(cell, pages):
+    session = cell.open()
+    for name in "ab":
+        cell.create(session, f"/{name}")
+    assert page(cell, pages, "/", 1)[1][0] == ["a"]
+    cell.internal(ops.OPEN_ZOOKEEPER, b"secret", 10_000, "zookeeper", "10.0.0.1:5")
+    assert page(cell, pages, "/")[1][0] == ["a", "b", "zookeeper"]
+    root = page(cell, pages, "/", 1)[1][1]
+    cell.create(session, "/c")
+    assert page(cell, pages, "/", 0, "a", root)[1][0] == ["b", "zookeeper"]
+    first, cursor = page(cell, pages, "/zookeeper", 1)[1]
+    assert (first, bool(cursor)) == (["config"], True)
+    assert page(cell, Pages(), "/zookeeper", 1, "config", cursor) == (codes.OK, (["quota"], 0))
+
+
 def test_a_list_is_sorted_once_for_all_its_pages(cell, pages):
     session = cell.open()
     for n in range(10):
