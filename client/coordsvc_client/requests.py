@@ -30,6 +30,7 @@ RETRY_MS_MIN: Final = 20
 RETRY_MS_MAX: Final = 500
 MUTATION: Final = -1
 """Stands where a read has its consistency."""
+_NEVER_IN_ROUNDS: Final = frozenset({ops.PING, ops.WATCH, ops.UNWATCH})
 
 Done: TypeAlias = Callable[[int, int, object], None]
 """Called once with code, revision and value. With a code other than 0 the value is a text."""
@@ -83,7 +84,7 @@ class Request:
 
 
 def _is_plain_read(request: Request) -> bool:
-    return request.consistency != MUTATION and request.op not in (ops.WATCH, ops.PING)
+    return request.consistency != MUTATION and request.op not in _NEVER_IN_ROUNDS
 
 
 class RequestQueue:
@@ -240,6 +241,14 @@ class RequestQueue:
                 self._long_bytes += size
                 room = 0 if self._is_heavy() else room
 
+    def _begin_round(self, consistency: int) -> None:
+        """Note the reads on the wire, but no stricter ones: those may wait for a quorum."""
+        self._round = [
+            request
+            for request in self.open.values()
+            if request.in_flight and _is_plain_read(request) and request.consistency >= consistency
+        ]
+
     def _read_in_rounds(self) -> None:
         """Keep reads back until those on the wire are through; then line them up, oldest first.
 
@@ -293,7 +302,7 @@ class RequestQueue:
         is_sound = code == codes.OVERLOADED and self._got_on_at >= request.sent_at
         if is_sound and _is_plain_read(request):
             if not self.next_round:
-                self._round = [r for r in self.open.values() if r.in_flight and _is_plain_read(r)]
+                self._begin_round(request.consistency)
             request.refusals = 0
             self.next_round.append(request)
             return

@@ -85,12 +85,22 @@ def test_reads_that_had_no_room_wait_for_those_on_the_wire_and_are_first_then():
 
 def test_nothing_but_reads_waits_for_them():
     requests, reads = crowded(WINDOW)
-    for op in (ops.GET, ops.GET, ops.PING, ops.WATCH):
+    for op in (ops.GET, ops.GET, ops.PING, ops.UNWATCH, ops.WATCH):
         requests.read(op, (), record([]))
-    assert [request[0] for request in sent(requests)] == [ops.PING, ops.WATCH]
+    assert [request[0] for request in sent(requests)] == [ops.PING, ops.UNWATCH, ops.WATCH]
     requests.mutate(ops.CLOSE, (), record([]))
     requests.close(reads[-1])
     assert sent(requests)[0][0] == ops.CLOSE
+
+
+def test_stale_reads_do_not_wait_for_one_that_needs_a_quorum():
+    requests = RequestQueue()
+    levels = (ops.LINEARIZABLE, ops.STALE, ops.STALE)
+    reads = [requests.read(ops.GET, ("/a",), record([]), consistency=each) for each in levels]
+    sent(requests)
+    requests.close(reads[1])
+    requests.retry(reads[2], codes.OVERLOADED, 0)
+    assert [request[1] for request in sent(requests)] == [3]
 
 
 def test_on_another_connection_each_of_them_is_sent_once():
