@@ -33,14 +33,16 @@ class Connecting:
     def take(self, frame: bytes) -> bool:
         """Take the first frame; tell whether its sender can be served here.
 
-        What is decided will do, applied or not: the session stands in the log behind it.
+        What is in the log will do, though its commit is not known here, as just after a leader's
+        end: the session is taken up behind all that is committed.
         """
         hall, replica = self._hall, self._hall.replica
         try:
             request = read_connect_request(Reader(frame))
         except JuteError:
             return False
-        if replica.stopping or replica.health.refusal or request.last_zxid_seen > replica.decided:
+        is_behind = request.last_zxid_seen > replica.raft.last_index
+        if replica.stopping or replica.health.refusal or is_behind:
             return False  # a client must not travel back in time: it goes to another server
         self._request = request
         self.timeout_ms = min(
@@ -101,6 +103,11 @@ class Connecting:
         read_only = None if self._asked.read_only is None else False
         response = ConnectResponse(timeout_ms, session, password, read_only)
         return pack_frame(pack_connect_response(response))
+
+    @property
+    def has_seen_more(self) -> bool:
+        """Whether the client has seen a revision that is not applied here."""
+        return self._asked.last_zxid_seen > self._hall.replica.applied
 
     @property
     def is_for_reading_only(self) -> bool:

@@ -430,6 +430,8 @@ class ZooKeeperConversation(Client, Answering):
 
     def welcomed(self, session: SessionId, password: bytes, timeout_ms: Millis) -> None:
         """Answer the first frame, and take up what came behind it."""
+        if self._stage == _ATTACHING and self._connecting.has_seen_more:
+            self._close()  # the cluster was set back, and the end of this log was lost
         if self._stage != _ATTACHING:
             return
         self._stage = _OPEN

@@ -44,6 +44,29 @@ def test_one_that_has_seen_what_is_yet_to_be_applied_is_welcome_behind_it(house,
     assert other.get("/").reader.read_buffer() == b"new"
 
 
+@pytest.mark.parametrize("resumes", [False, True])
+def test_so_is_one_that_has_seen_what_is_not_known_here_to_be_committed(house, guest, resumes):
+    guest.send(numbers.SET_DATA, records.pack_set_data("/", b"new", -1))
+    house.replica.take_effects(house.now, house.now)
+    logged = house.replica.raft.last_index
+    assert logged > house.replica.decided
+    had = {"session": guest.session, "password": guest.password} if resumes else {}
+    other = type(guest)(house)
+    other.greet(zxid=logged, **had)
+    house.replica.persisted(house.now)
+    assert other.frames() not in ([], [GONE])
+    assert other.get("/").reader.read_buffer() == b"new"
+
+
+def test_but_not_if_that_never_comes_to_be_applied(house, stranger, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(type(house.replica.raft), "last_index", 1_000)
+        stranger.greet(zxid=1_000)
+    assert not stranger.talk.closed
+    assert stranger.frames() == []
+    assert stranger.talk.closed
+
+
 @pytest.mark.parametrize("frame", [b"", b"\0" * 9])
 def test_a_first_frame_that_is_none_ends_it(stranger, frame):
     stranger.raw(pack_frame(frame))
