@@ -73,13 +73,14 @@ async def polled(events):
 
 
 @virtual
-async def test_who_only_polls_hears_of_a_cut_and_of_the_end(monkeypatch):
-    monkeypatch.setattr(inbox, "QUEUE_MAX", 1)
-    async with await FakeCluster().connect() as c, c.watch("/", recursive=True) as events:
-        await c.create("/a")
-        await c.create("/b")
-        assert await polled(events) == [EventKind.CREATED, EventKind.RESYNC]
-        await c.delete("/a")
+async def test_who_only_polls_hears_of_a_cut_and_of_the_end():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        for number in range(inbox.QUEUE_MAX + 1):
+            cluster.revision += 1
+            cluster.do_create(c.session, f"/n{number}", b"", 0, False, False, 0, [])
+        assert await polled(events) == [EventKind.CREATED] * inbox.QUEUE_MAX + [EventKind.RESYNC]
+        await c.delete("/n0")
         assert await polled(events) == [EventKind.DELETED]
         await c.close()
         with pytest.raises(Closed):
@@ -88,17 +89,18 @@ async def test_who_only_polls_hears_of_a_cut_and_of_the_end(monkeypatch):
 
 
 @virtual
-async def test_the_data_of_waiting_events_is_bounded_and_not_that_of_those_taken(monkeypatch):
-    monkeypatch.setattr(inbox, "QUEUE_BYTES_MAX", 200)
-    async with await FakeCluster().connect() as c:
+async def test_the_data_of_waiting_events_is_bounded_and_not_that_of_those_taken():
+    cluster, data = FakeCluster(), bytes(1024 * 1024)
+    fit = inbox.QUEUE_BYTES_MAX // len(data)
+    async with await cluster.connect() as c:
         await c.create("/a")
         async with c.watch("/a") as events:
-            for _ in range(5):
-                await c.set("/a", bytes(100))
-                assert await polled(events) == [EventKind.CHANGED]
-            for _ in range(5):
-                await c.set("/a", bytes(100))
-            assert await polled(events) == [EventKind.CHANGED] * 2 + [EventKind.RESYNC]
+            for count, behind in ((2, []), (fit + 1, [EventKind.RESYNC])):
+                for _ in range(count):
+                    cluster.revision += 1
+                    cluster.do_set(c.session, "/a", data, -1, [])
+                    await asyncio.sleep(0.001)
+                assert await polled(events) == [EventKind.CHANGED] * min(count, fit) + behind
 
 
 @virtual
