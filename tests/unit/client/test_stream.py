@@ -46,13 +46,17 @@ async def test_a_history_that_was_cut_gives_a_resync_and_later_events_follow():
         assert (await anext(events)).path == "/b"
 
 
+def create_many(cluster, client, count):
+    for number in range(count):
+        cluster.revision += 1
+        cluster.do_create(client.session, f"/n{number}", b"", 0, False, False, 0, [])
+
+
 @virtual
 async def test_a_consumer_that_is_too_slow_gets_what_fitted_and_then_a_resync():
     cluster = FakeCluster()
     async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
-        for number in range(inbox.QUEUE_MAX + 5):
-            cluster.revision += 1
-            cluster.do_create(c.session, f"/n{number}", b"", 0, False, False, 0, [])
+        create_many(cluster, c, inbox.QUEUE_MAX + 5)
         await asyncio.sleep(0.1)
         assert events.pending() == inbox.QUEUE_MAX
         for _ in range(inbox.QUEUE_MAX):
@@ -76,9 +80,7 @@ async def polled(events):
 async def test_who_only_polls_hears_of_a_cut_and_of_the_end():
     cluster = FakeCluster()
     async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
-        for number in range(inbox.QUEUE_MAX + 1):
-            cluster.revision += 1
-            cluster.do_create(c.session, f"/n{number}", b"", 0, False, False, 0, [])
+        create_many(cluster, c, inbox.QUEUE_MAX + 1)
         assert await polled(events) == [EventKind.CREATED] * inbox.QUEUE_MAX + [EventKind.RESYNC]
         await c.delete("/n0")
         assert await polled(events) == [EventKind.DELETED]
