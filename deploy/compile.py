@@ -54,6 +54,7 @@ ROOMS: Final = (
     "client/coordsvc_client/wire/**/*.py",
     "client/coordsvc_client/claims.py",
     "client/coordsvc_client/clock.py",
+    "client/coordsvc_client/cluster_view.py",
     "client/coordsvc_client/conversation.py",
     "client/coordsvc_client/greeting.py",
     "client/coordsvc_client/inbox.py",
@@ -62,6 +63,7 @@ ROOMS: Final = (
     "client/coordsvc_client/moves.py",
     "client/coordsvc_client/requests.py",
     "client/coordsvc_client/silence.py",
+    "client/coordsvc_client/standing.py",
     "client/coordsvc_client/watching.py",
 )
 LEFT: Final = frozenset(

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from coordsvc_client import sync
     from coordsvc_client.api import Client, connect
-    from coordsvc_client.conversation import State
     from coordsvc_client.errors import (
         BadRequest,
         BadVersion,
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from coordsvc_client.recipes.election import Election, Leader
     from coordsvc_client.recipes.lock import Held, Lock
     from coordsvc_client.recipes.membership import Member, Membership
+    from coordsvc_client.standing import State
     from coordsvc_client.stream import WatchStream
     from coordsvc_client.transaction import Txn, TxnResult
 

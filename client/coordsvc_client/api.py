@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Self
 
 from coordsvc_client.client import TreeClient
-from coordsvc_client.conversation import Conversation, State
+from coordsvc_client.conversation import Conversation
 from coordsvc_client.dialing import DEFAULT_ENDPOINTS, ENDPOINTS_VARIABLE
 from coordsvc_client.endpoints import Endpoints, parse_target
 from coordsvc_client.link import CONNECT_S, SECURE_CONNECT_S_MAX, Link
@@ -20,6 +20,7 @@ from coordsvc_client.recipes.lock import Lock
 from coordsvc_client.recipes.membership import Member, MemberData, Membership, members
 from coordsvc_client.secure import context_of
 from coordsvc_client.silence import SILENCE_MS
+from coordsvc_client.standing import State
 from coordsvc_client.tcp import over_tcp
 
 PASSWORD_BYTES = 16

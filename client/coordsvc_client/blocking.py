@@ -18,11 +18,12 @@ from typing import Final, NamedTuple, Self
 
 from coordsvc_client.claims import TRY_AGAIN, Claim, ClaimState
 from coordsvc_client.clock import clock_ms
-from coordsvc_client.conversation import Conversation, State
+from coordsvc_client.conversation import Conversation
 from coordsvc_client.detour import Detour
 from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.silence import NEVER, SILENCE_MS
+from coordsvc_client.standing import State
 from coordsvc_client.upload import Upload
 from coordsvc_client.watching import Watch
 from coordsvc_client.wire import codes, ops
@@ -446,7 +447,7 @@ class Connection:
             self._end_detour()
             return
         if self._detour is None:
-            known = dict.fromkeys((*self._endpoints, *self.conversation.servers))
+            known = dict.fromkeys((*self._endpoints, *self.conversation.cluster.servers))
             others = [endpoint for endpoint in known if endpoint != self._endpoint]
             if not others:
                 return
@@ -477,8 +478,8 @@ class Connection:
         self._upload = Upload()
         self._end_detour()
         self.conversation.end(now)
-        self._dialer.learn(self.conversation.servers)
-        leader = self.conversation.leader_address
+        self._dialer.learn(self.conversation.cluster.servers)
+        leader = self.conversation.cluster.leader_address
         if leader and leader != self._endpoint:  # which is of no use at present
             self._dialer.prefer(leader)
 

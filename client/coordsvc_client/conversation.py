@@ -14,14 +14,14 @@ first that lets it in.
 from __future__ import annotations
 
 from collections.abc import Callable
-from enum import Enum
-from typing import Final, NamedTuple
+from typing import Final
 
-from coordsvc_client.claims import ClaimTable
+from coordsvc_client.cluster_view import ClusterView, OtherCluster
 from coordsvc_client.greeting import HELLO_WAIT_MS, SESSION_ENDERS, Greeting, longer_wait_ms
-from coordsvc_client.lease import PINGS_PER_TIMEOUT, Lease
-from coordsvc_client.requests import MUTATION, Request, RequestQueue, ignore
+from coordsvc_client.lease import PINGS_PER_TIMEOUT
+from coordsvc_client.requests import MUTATION, Request, ignore
 from coordsvc_client.silence import NEVER, SILENCE_MS, Silence
+from coordsvc_client.standing import Farewell, Standing, State
 from coordsvc_client.watching import WatchTable
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import (
@@ -48,28 +48,7 @@ PROVING_CODES: Final = frozenset(range(codes.CONDITION_FAILED + 1)) - {
 RETRIED: Final = codes.RETRYABLE | codes.MAYBE | {codes.SESSION_MOVED}
 
 
-class State(Enum):
-    """How far the session can be relied on."""
-
-    CONNECTED = "connected"
-    """A server answers, and the session is certainly alive."""
-    SUSPENDED = "suspended"
-    """No server, or no proof yet. Locks are still held until the lease ends."""
-    LOST = "lost"
-    """The session has expired, or may have: whatever depended on it is to be taken as gone."""
-
-
-_CONNECTED: Final = State.CONNECTED  # Python 3.11 takes five times as long to find it there
-
-
-class Farewell(NamedTuple):
-    """Why a connection is of no more use."""
-
-    code: int
-    text: str
-
-
-class Conversation:
+class Conversation(Standing):
     """One client's talk with a cluster, across connections and sessions."""
 
     __slots__ = (
@@ -77,33 +56,17 @@ class Conversation:
         "_failed",
         "_hello_at",
         "_hello_wait_ms",
-        "_make_password",
         "_may_send",
         "_out",
-        "_password",
-        "_session_end",
         "_splitter",
-        "calm_ms",
-        "claims",
         "client_name",
         "cluster",
         "credentials",
         "draining",
-        "farewell",
-        "leader",
-        "leader_address",
-        "lease",
-        "node",
-        "on_state",
-        "requests",
         "revision",
-        "servers",
-        "session",
         "silence",
-        "state",
         "timeout_ms",
         "watches",
-        "welcomed",
     )
 
     def __init__(
@@ -117,47 +80,26 @@ class Conversation:
         credentials: bytes = NO_BYTES,
         on_state: Callable[[State], None] | None = None,
     ) -> None:
+        super().__init__(make_password, timeout_ms, with_session=with_session, on_state=on_state)
         self.timeout_ms = timeout_ms
         """The session timeout asked for."""
         self.client_name = client_name
         self.credentials = credentials
         """`user:password`, by which access rules know this client; empty without."""
-        self.session = 0 if with_session else ops.NO_SESSION
-        """The session's number; 0 while there is none."""
-        self.state: State = State.SUSPENDED
         self.revision: int = 0
         """The newest revision seen. Nothing older will be shown, except to a stale read."""
-        self.lease: Lease = Lease(timeout_ms)
         self.silence: Silence = Silence(silence_ms)
         self.silence.suit(timeout_ms)
-        self.requests: RequestQueue = RequestQueue()
         self.watches: WatchTable = WatchTable(self.requests)
-        self.claims: ClaimTable = ClaimTable(self.requests, self.lease)
-        self.farewell: Farewell | None = None
-        """Why the driver has to drop this connection; None while it is good."""
-        self.welcomed: bool = False
         self.draining: bool = False
         """Send nothing new: the driver wants to change connections at the next quiet moment."""
-        self.cluster: str = ""
-        self.node: str = ""
-        """The server at the other end; empty while there is none."""
-        self.leader: str = ""
-        self.leader_address: str = ""
-        self.servers: tuple[str, ...] = ()
-        """Where the members of the cluster are, as a server last said; empty until one does."""
-        self._make_password = make_password
-        self._password = make_password() if with_session else NO_BYTES
-        self.on_state = on_state
+        self.cluster: ClusterView = ClusterView()
         self._splitter = FrameSplitter(ANSWER_BYTES_MAX)
         self._out: list[bytes] = []
-        self.calm_ms: int = 0
-        """What begins after a call of `deadline` is due no sooner than so long after it began, but
-        for what `requests.due` says: before that there is no need to ask for the deadline again."""
         self._connected: bool = False
         self._may_send: bool = False
         self._hello_at = -1
         self._hello_wait_ms = HELLO_WAIT_MS
-        self._session_end = codes.OK
         self._failed: Exception | None = None  # what a callback raised
 
     @property
@@ -214,7 +156,7 @@ class Conversation:
         self._connected = self._may_send = self.welcomed = self.draining = False
         self.calm_ms = 0
         self.farewell = None
-        self.node = ""
+        self.cluster.node = ""
         self._out.clear()
         self._splitter = FrameSplitter(ANSWER_BYTES_MAX)
         self.silence.ended()
@@ -298,8 +240,7 @@ class Conversation:
                 self._see(at)
                 self.claims.receive_event((path, request), state, token)
             case [ops.LEADER, str(node), str(address), int(), *rest]:
-                self.leader, self.leader_address = node, address
-                self._learn_servers(rest)
+                self.cluster.receive_news(node, address, rest)
             case [ops.GOODBYE, int(code), str(text), *_]:
                 self._receive_goodbye(code, text)
             case [ops.WELCOME, int(session), bytes(password), int(timeout_ms), *rest]:
@@ -363,14 +304,10 @@ class Conversation:
             self.farewell = Farewell(code, "this server cannot serve at present")
 
     def _receive_welcome(self, mine: tuple[int, bytes, int], rest: list[object], now: int) -> None:
-        match rest:
-            case [int(revision), str(node), str(leader), str(address), str(cluster), *more]:
-                formerly = more[0] if more and isinstance(more[0], list) else []
-            case _:
-                raise FrameError("a welcome of no known shape")
-        if self.cluster not in ("", cluster) and self.cluster not in formerly:
-            text = f"this server belongs to cluster {cluster}, not {self.cluster}"
-            self.farewell = Farewell(codes.BAD_ARGUMENTS, text)
+        try:
+            revision = self.cluster.receive_welcome(rest)
+        except OtherCluster as error:
+            self.farewell = Farewell(codes.BAD_ARGUMENTS, str(error))
             return
         if self.session == 0:
             # Opening a session is a write, so the lease is proved; re-attaching proves nothing.
@@ -381,22 +318,11 @@ class Conversation:
         self.welcomed = self._may_send = True
         self._hello_wait_ms = HELLO_WAIT_MS
         self.calm_ms = 0
-        self.cluster, self.node = cluster, node
-        self.leader, self.leader_address = leader, address
-        self._learn_servers(more[1:])
         self._see(revision)
         if self.lease.proved_at != self._hello_at:
             self._ping(now)
         else:
             self.requests.go_on()
-
-    def _learn_servers(self, rest: list[object]) -> None:
-        """Take where the members are; a server of before says nothing of it."""
-        match rest:
-            case [list(servers), *_] if servers:
-                self.servers = tuple(server for server in servers if isinstance(server, str))
-            case _:
-                pass
 
     def _receive_goodbye(self, code: int, text: str) -> None:
         self.farewell = Farewell(code, text)
@@ -404,44 +330,6 @@ class Conversation:
             self.requests.refused()
         if code in SESSION_ENDERS:
             self._session_end = code
-
-    # The session and its lease.
-
-    def _lose_session(self, code: int) -> None:
-        """Give the session up for ever; the next connection opens another one."""
-        self._session_end = codes.OK
-        self.calm_ms = 0
-        if self.farewell is None:
-            self.farewell = Farewell(code, "the session has ended")
-        self.session = 0
-        self._password = self._make_password()
-        self.lease.reset()
-        self._set_state(State.LOST)
-        self.claims.lose_session()
-        self.requests.fail_mutations("the session has ended")
-
-    def update_state(self, now: int) -> None:
-        """Note what the lease says at `now`; if it is over, so are the locks."""
-        if self.state is _CONNECTED and self.welcomed and now < self.lease.end():
-            return  # nearly always
-        if self.session == ops.NO_SESSION or (self.session > 0 and self.lease.holds(now)):
-            self._set_state(State.CONNECTED if self.welcomed else State.SUSPENDED)
-        elif self.session > 0:
-            self._set_state(State.LOST)
-            self.claims.lose_lease()
-
-    def _set_state(self, state: State) -> None:
-        if state is not self.state:
-            self.state = state
-            self.calm_ms = 0
-            if self.on_state is not None:
-                self.on_state(state)
-
-    def _ping(self, now: int) -> None:
-        """Ask for a proof of the lease, ahead of everything that waits to be sent."""
-        self.requests.read(ops.PING, (), self.requests.go_on).bound = True
-        self.requests.put_first()
-        self.lease.pinged(now)
 
     # Time.
 

@@ -10,11 +10,11 @@ from types import CoroutineType
 from typing import Final
 
 from coordsvc_client.chroot import Chroot
-from coordsvc_client.conversation import State
 from coordsvc_client.errors import BadRequest, CoordError, error_for
 from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
 from coordsvc_client.model import EVENT_KINDS, Event, stat_of
+from coordsvc_client.standing import State
 from coordsvc_client.watching import Watch
 
 QUEUE_MAX: Final = 10_000

@@ -283,9 +283,9 @@ class Link:
                 wire.transport.write(data)
         if conversation.draining and conversation.is_idle:
             self._quiet.set()
-        if conversation.servers is not self._known_servers:
+        if conversation.cluster.servers is not self._known_servers:
             self._learn_servers()
-        if self._prefer_leader and conversation.leader != conversation.node:
+        if self._prefer_leader and conversation.cluster.leader != conversation.cluster.node:
             self._follow_leader()
         if conversation.silence.is_silent and (self._escape is None or self._escape.done()):
             self._escape = self._loop.create_task(self._flee(wire), name="coordsvc-escape")
@@ -371,7 +371,7 @@ class Link:
             await self._down.wait()
         finally:
             was_welcome, farewell = conversation.welcomed, conversation.farewell
-            self._moves.served_by(conversation.node)
+            self._moves.served_by(conversation.cluster.node)
             self._wire = self.address = None
             wire.drop()
             if self._escape is not None:
@@ -387,7 +387,7 @@ class Link:
             await asyncio.sleep(self._endpoints.failed() / 1000)
 
     def _learn_servers(self) -> None:
-        self._known_servers = self.conversation.servers
+        self._known_servers = self.conversation.cluster.servers
         self._endpoints.learn(self._known_servers)
 
     # Following the leader.
@@ -396,14 +396,15 @@ class Link:
         conversation = self.conversation
         if self._moving is not None or not conversation.welcomed:
             return
-        leader, now = conversation.leader, self.clock()
-        if not self._moves.is_due(leader, conversation.leader_address, now):
+        leader, where = conversation.cluster.leader, conversation.cluster.leader_address
+        now = self.clock()
+        if not self._moves.is_due(leader, where, now):
             return
         self._moves.tried(now)
         try:
-            address = parse_address(conversation.leader_address)
+            address = parse_address(where)
         except ValueError:
-            log.warning("the leader's address is no address: %r", conversation.leader_address)
+            log.warning("the leader's address is no address: %r", where)
             return
         self._moving = self._loop.create_task(self._move(leader, address), name="coordsvc-move")
 
@@ -472,7 +473,7 @@ class Link:
     def _switch(self, wire: Wire, address: Address) -> None:
         """Leave the silent server for the one at `address`."""
         log.info("left %s, which has fallen silent, for %s", self.address, address)
-        self._moves.shun(self.conversation.node, str(self.address), self.clock())
+        self._moves.shun(self.conversation.cluster.node, str(self.address), self.clock())
         if self._next_wire is not None:
             self._next_wire[0].drop()
         self._next_wire = (wire, address)

@@ -10,7 +10,6 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc_client.chroot import Chroot
-from coordsvc_client.conversation import State
 from coordsvc_client.endpoints import Address
 from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, error_for
 from coordsvc_client.interruption import Interruption
@@ -18,6 +17,7 @@ from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
 from coordsvc_client.requests import Done
+from coordsvc_client.standing import State
 from coordsvc_client.stream import WatchStream
 from coordsvc_client.wire import codes, ops
 
@@ -71,7 +71,7 @@ class SessionClient:
     @property
     def servers(self) -> tuple[str, ...]:
         """Where the members of the cluster are, as the server last said (`host:port` each)."""
-        return self._conversation.servers
+        return self._conversation.cluster.servers
 
     @property
     def address(self) -> Address | None:

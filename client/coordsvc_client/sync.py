@@ -22,7 +22,6 @@ from typing import Self
 
 from coordsvc_client import api
 from coordsvc_client.acl import Acl
-from coordsvc_client.conversation import State
 from coordsvc_client.errors import Timeout
 from coordsvc_client.loopthread import LoopThread
 from coordsvc_client.model import (
@@ -38,6 +37,7 @@ from coordsvc_client.model import (
 from coordsvc_client.recipes import lock as locks
 from coordsvc_client.recipes.membership import Member, MemberData
 from coordsvc_client.silence import SILENCE_MS
+from coordsvc_client.standing import State
 from coordsvc_client.sync_recipes import Election, Held, Joined, Lock
 from coordsvc_client.transaction import Txn, TxnResult
 

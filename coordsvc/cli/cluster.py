@@ -90,7 +90,8 @@ def _leader_by(options: Shared, wait_s: float) -> tuple[str, str]:
     with options.reader() as connection, failures():
         connection.look_up(timeout_s=options.timeout_s)
         connection.open(timeout_s=wait_s)
-        return connection.conversation.leader, connection.conversation.leader_address
+        cluster = connection.conversation.cluster
+        return cluster.leader, cluster.leader_address
 
 
 @click.command(params=parameters())

@@ -38,7 +38,7 @@ def wait_until_ready(cluster: LocalCluster) -> str:
             if time.monotonic() > until:
                 raise DevError(f"no leader was found; see {cluster.nodes[0].plan.log_path}")
         _wait_until_all_have(endpoints, connection.conversation.revision)
-        return connection.conversation.leader_address
+        return connection.conversation.cluster.leader_address
 
 
 def _wait_until_all_have(endpoints: list[str], revision: int) -> None:
@@ -110,7 +110,7 @@ def leader_of(folder: Path) -> str:
     while running and time.monotonic() < until:
         with Connection(list(running), with_session=False) as connection:
             connection.open(timeout_s=max(0.0, until - time.monotonic()))
-            name = running.get(connection.conversation.leader_address)
+            name = running.get(connection.conversation.cluster.leader_address)
         if name is not None:
             return name
         time.sleep(KNOCK_S)

@@ -1,118 +1,31 @@
 """Replica: inputs in, effects out. The one place where Raft, state, watches and clients meet.
 
-One turn: any number of inputs (messages, requests, a finished write), then `take_effects`, whose
-outcome the runtime carries out. Everything that arrived in a turn shares one append, one sync,
-one message per peer and one write per client; a leader also lets proposals gather while its log
-is being written, so that batches grow with the load.
+Here are the inputs: from clients, from peers, from the runtime. What a replica is made of, and the
+turn that follows them, are in `turning.py`.
 """
 
 from __future__ import annotations
 
-from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
-from coordsvc.base.ports import Chance, Logger
+from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, SnapshotMeta
-from coordsvc.raft.node import RaftNode
-from coordsvc.raft.ready import NOTHING, Ready
 from coordsvc.replica import messages
-from coordsvc.replica.applying import Applying
 from coordsvc.replica.changes import MembersChange
-from coordsvc.replica.cluster_time import ClusterTime
-from coordsvc.replica.codec import EntryEncoder, internal_command
-from coordsvc.replica.compaction import Compaction
-from coordsvc.replica.confirming import Confirmations
-from coordsvc.replica.desk import Answer, Desk
-from coordsvc.replica.due import DueWork
-from coordsvc.replica.effects import Effects, LogReset, ReadSnapshot, Restored, StoreChunk
+from coordsvc.replica.codec import internal_command
+from coordsvc.replica.desk import Answer
+from coordsvc.replica.effects import LogReset, ReadSnapshot, Restored, StoreChunk
 from coordsvc.replica.gate import Greeting
-from coordsvc.replica.health import Health
-from coordsvc.replica.heirs import heir_of
-from coordsvc.replica.liveness import Liveness
-from coordsvc.replica.members import Members, MembersAnswer
+from coordsvc.replica.members import MembersAnswer
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
-from coordsvc.replica.proposing import Proposals
-from coordsvc.replica.reads import READ_PATIENCE_MS, ReadQueue, is_served_at_once
-from coordsvc.replica.rounds import Rounds
-from coordsvc.replica.settings import Recovered, ReplicaSettings
-from coordsvc.replica.snapshots import SnapshotTraffic
-from coordsvc.replica.telling import Telling
-from coordsvc.replica.writing import LogWrites
+from coordsvc.replica.reads import READ_PATIENCE_MS, is_served_at_once
+from coordsvc.replica.turning import Turning
 from coordsvc.state.sessions import ZOOKEEPER_CLIENT
-from coordsvc.watch.paths import Watches
-
-HOUSEKEEPING_MS = 50  # not Final: a simulated day makes it longer
 
 
-class Replica:
-    """One member of the cluster."""
-
-    def __init__(
-        self,
-        node: NodeId,
-        settings: ReplicaSettings,
-        recovered: Recovered,
-        *,
-        chance: Chance,
-        log: Logger,
-        now: Millis,
-    ) -> None:
-        self.node = node
-        self.settings = settings
-        self.raft = RaftNode(node, settings.raft, recovered.raft, chance=chance, log=log, now=now)
-        self.machine = recovered.machine
-        self.desk = Desk()
-        self.watches: Watches[Client] = Watches()
-        self.liveness = Liveness()
-        self._telling = Telling(self, self.desk, self.watches, self.liveness)
-        token = chance.randrange(0, 1 << 48)
-        self.reads = ReadQueue(token)
-        self.encoder = EntryEncoder()
-        compaction = Compaction(settings.compaction, recovered.raft.snapshot.index)
-        compaction.logged(self.raft.bytes_behind(compaction.last))
-        self.snapshots = SnapshotTraffic(self.raft, compaction)
-        self.health = Health(
-            node, self, self.raft, self.desk, self.snapshots,
-            reserve_bytes=settings.disk_reserve_bytes, log=log,
-        )  # fmt: skip
-        self._applying = Applying(self.raft, self._telling, self.health.checkpoints)
-        self.stopping = False
-        self.leader_changes = 0
-        """How often this replica has learnt of a new leader."""
-        self._chance, self._log = chance, log
-        self.decided: Index = recovered.raft.snapshot.index
-        """The revision that the state will reach without another word from anybody."""
-        self.writes = LogWrites(self.encoder)
-        self._proposals = Proposals(self.raft, self.desk, self.writes)
-        self._due = DueWork(self.raft, self.liveness, self._proposals, chance=chance, log=log)
-        self.members = Members(
-            node, settings.own, self.raft,
-            election_ms=settings.raft.election_ms, token=token, log=log,
-        )  # fmt: skip
-        self._effects = Effects()
-        self.snapshots.resume(self._effects)
-        confirmations = Confirmations(self.raft, self.liveness, lease_reads=settings.lease_reads)
-        self._rounds = Rounds(node, self.reads, confirmations, self.desk, self._applying)
-        self._regime: tuple[NodeId | None, Term] = (None, recovered.raft.hard_state.term)
-        self._leader_known_at = self._housekeeping_at = now
-        self.cluster_time = ClusterTime(now, self.raft.last_stamp_ms)
-        self._wall_ms: Millis = 0
-        self._lacking = False  # a follower lacks more than one message carries: the next turn's
-        self._log_may_be_long = True  # looked at 20 times a second, and after many entries
-        self.now = now  # of this turn
-
-    # ------------------------------------------------------------------ what can be seen
-
-    @property
-    def applied(self) -> Index:
-        """The revision that the state has reached."""
-        return self.machine.revision
-
-    @property
-    def leading(self) -> bool:
-        """Whether this replica leads, as far as it knows."""
-        return self.raft.leader == self.node
+class Replica(Turning):
+    """One member of the cluster: what comes in is noted here, and done in the next turn."""
 
     # ------------------------------------------------------------------ inputs from clients
 
@@ -194,6 +107,8 @@ class Replica:
             self._applying.due = 0
             self.reads.add_behind(client, serial, read, min_revision, now + READ_PATIENCE_MS)
 
+    # ------------------------------------------------------------------ inputs from peers
+
     def receive(self, peer: NodeId, message: PeerMessage, now: Millis) -> None:
         """Take a message of another replica."""
         self.now = now
@@ -223,6 +138,16 @@ class Replica:
             case _:
                 self.raft.step(peer, message, now)
 
+    def _on_forward(self, peer: NodeId, message: messages.Forward, now: Millis) -> None:
+        self._follow_leadership(now)
+        if not self.leading or message.term != self.raft.term:
+            return  # the sender learns of the new leader and sends everything again, in order
+        for session in message.touched:
+            self.liveness.heard(session, now)
+        if message.commands:
+            self._proposals.queue(message.commands)
+            self.raft.hasten(peer, now)
+
     def link_made(self, peer: NodeId, now: Millis, greeting: Greeting | None = None) -> None:
         """A connection to `peer` stands."""
         self.members.link_made(peer, greeting)
@@ -245,6 +170,12 @@ class Replica:
         self.members.link_lost(peer)
         self.raft.link_lost(peer, now)
 
+    def _submit_again(self) -> None:
+        self.desk.resubmit()
+        self.reads.ask_again()
+
+    # ------------------------------------------------------------------ inputs from the runtime
+
     def persisted(self, now: Millis) -> bool:
         """The oldest unfinished Write is on disk; tell whether that calls for a turn."""
         if self.writes.persisted(self.raft, self._effects, now):
@@ -255,12 +186,6 @@ class Replica:
     def wake(self, now: Millis) -> None:
         """The deadline came."""
         self.raft.wake(now)
-
-    def deadline(self) -> Millis:
-        """When to call wake() next, if nothing happens before."""
-        if self._applying.due <= self.decided > self.machine.revision and not self.health.halted:
-            return 0
-        return min(self.raft.deadline(), self._housekeeping_at)
 
     def measured(self, free_bytes: int) -> None:
         """So much is left on the disk; to be told about once a second."""
@@ -320,179 +245,3 @@ class Replica:
         if self.raft.restored(meta, now):
             self._effects.writes.append(LogReset(meta.index))
         self.snapshots.stored(store, self._effects)
-
-    # ------------------------------------------------------------------ the turn
-
-    def take_effects(self, now: Millis, wall_ms: Millis, gathering: bool = False) -> Effects:
-        """Return everything to be written and sent for what came in since the last call.
-
-        When it is under way, call `catch_up`: the disk and the others work while we apply.
-        `wall_ms` is this machine's wall clock, to which the stamps of new entries are drawn;
-        `gathering`: requests of many clients are just coming in, and may wait for one another.
-        """
-        self._proposals.gathering, self._proposals.held = gathering, False
-        self._wall_ms, self.now = wall_ms, now
-        if now >= self._housekeeping_at:
-            self._follow_leadership(now)
-            self._housekeep(now, self._cluster_ms(now))
-        self._exchange(now)
-        self._proposals.gathering = False
-        effects = self._effects
-        if effects:  # an empty one is as good as new
-            self._effects = Effects()
-        return effects
-
-    @property
-    def is_quiet(self) -> bool:
-        """Whether a turn would do nothing now: what came in was only taken note of."""
-        return (
-            not (self.desk.outgoing or self.reads.unasked)  # what clients bring, and cheap to see
-            and self.raft.is_quiet
-            and not (self._effects or self._proposals.are_ripe())
-            and not self.reads.are_ripe(self.machine.revision)
-            and not (self._log_may_be_long or self.snapshots.compaction.asked)
-            and not self._applying.due <= self.decided > self.machine.revision
-        )
-
-    def take_messages(self) -> list[tuple[NodeId, PeerMessage]]:
-        """Return what may be sent at once, ahead of the next turn: nearly always an answer."""
-        if messages := self._effects.send:
-            self._effects.send = []
-        return messages
-
-    def catch_up(self, now: Millis) -> bool:
-        """Apply what is decided and answer who waits for it.
-
-        Returns whether another turn is wanted at once: what was gathering, or came behind a
-        greeting, or a snapshot that is due.
-        """
-        if not self.health.halted:
-            machine, compaction = self.machine, self.snapshots.compaction
-            if self._applying.due <= self.decided > machine.revision:
-                self._applying.apply(machine, self.decided, now)
-                self._log_may_be_long |= machine.revision >= self.snapshots.look_at
-                if self._regime[0] != self.node:
-                    self._applying.put_off(machine.revision, self.decided, self.desk, self.reads)
-            self.reads.serve(machine.revision)
-            if self._log_may_be_long or compaction.asked:
-                self._log_may_be_long = False
-                if self.snapshots.shorten(machine, now, self.health.room.alarm, self._effects):
-                    return True
-        unsent = bool(self.desk.outgoing or self.reads.unasked)
-        return self._proposals.held or self._lacking or (unsent and self.raft.leader is not None)
-
-    def _exchange(self, now: Millis) -> None:
-        """Give Raft what came in, and take what it wants, until it wants nothing more."""
-        again = True
-        while again:
-            self._follow_leadership(now)
-            leader = self._regime[0]
-            if leader is not None:
-                self._pass_on(leader, now)
-            ready = self.raft.ready()
-            if ready is not NOTHING:
-                self._carry_out(ready, now)
-            again, self._lacking = ready.leadership_changed, ready.more
-
-    def _pass_on(self, leader: NodeId, now: Millis) -> None:
-        """Propose commands here, or send them to the leader; the same with reads."""
-        if leader == self.node:
-            if self._proposals.are_ripe():
-                self._proposals.propose(self._cluster_ms(now), now)
-        elif self.desk.outgoing:
-            self.reads.told(now, self._proposals.forward(leader, self._effects))
-        if self.reads.unasked:
-            self._rounds.begin(leader, now, self._effects)
-
-    def _cluster_ms(self, now: Millis) -> Millis:
-        return self.cluster_time.read(now, self._wall_ms, self.machine.time_ms, self.leading)
-
-    def _carry_out(self, ready: Ready, now: Millis) -> None:
-        if ready.entries or ready.send_after_sync or ready.hard_state is not None:
-            self.snapshots.compaction.logged(self.writes.add(ready, self._effects, now))
-        self._effects.send += ready.send_now
-        if ready.membership_changed:
-            self.members.settle(self._effects)
-            self.desk.tell_who_leads(self.raft.leader, self.raft.term)
-        self.decided = max(self.decided, ready.commit)
-        for token, index in ready.reads:
-            self._rounds.confirmed(token, index, now, self._effects)
-        for token in ready.reads_failed:
-            self._rounds.failed(token)
-        for peer in ready.snapshot_to:
-            if self.health.halted:  # Raft is to ask again: it may be rebuilt while it leads
-                self.raft.snapshot_sent(peer, 0, ok=False, now=now)
-            else:
-                self.snapshots.send_to(peer, now, self._effects)
-
-    def _on_forward(self, peer: NodeId, message: messages.Forward, now: Millis) -> None:
-        self._follow_leadership(now)
-        if not self.leading or message.term != self.raft.term:
-            return  # the sender learns of the new leader and sends everything again, in order
-        for session in message.touched:
-            self.liveness.heard(session, now)
-        if message.commands:
-            self._proposals.queue(message.commands)
-            self.raft.hasten(peer, now)
-
-    def _follow_leadership(self, now: Millis) -> None:
-        """Find out about a new leader, before anything is passed on to it.
-
-        What is pending must go first, or a session's later write overtakes an earlier one.
-        """
-        regime = self.raft.regime
-        if regime != self._regime:
-            self._regime = regime
-            self._on_leadership(*regime, now)
-
-    def _on_leadership(self, leader: NodeId | None, term: Term, now: Millis) -> None:
-        if leader is not None:
-            self.leader_changes += 1
-            self._leader_known_at = now
-        self._proposals.clear()
-        self.health.comparing.break_off()
-        if leader == self.node:
-            self.cluster_time.lead(now, self.raft.last_stamp_ms)
-            self._due.lead(self.machine, now)
-            self.health.upgrade.lead()
-            self._housekeeping_at = now
-        else:
-            self.liveness.follow()
-            self.snapshots.follow()
-        self.members.follow(leader, self._effects)
-        self.reads.ask_again()
-        self.desk.serve(leader, term)
-        self._log.info("leader", leader=leader, term=term)
-
-    def _submit_again(self) -> None:
-        self.desk.resubmit()
-        self.reads.ask_again()
-
-    def hand_over(self, now: Millis, to: NodeId | None = None) -> bool:
-        """Hand leadership to `to`, or to whoever is furthest; False if nobody can take it."""
-        heir = heir_of(self.raft, heard_after=now - self.settings.raft.election_ms, to=to)
-        return heir is not None and self.raft.transfer_to(heir, now)
-
-    def _housekeep(self, now: Millis, time_ms: Millis) -> None:
-        if self.raft.leader is not None or now > self._housekeeping_at + 2 * HOUSEKEEPING_MS:
-            self._leader_known_at = now  # who stood still could not hear of one
-        self._housekeeping_at = now + HOUSEKEEPING_MS
-        self._log_may_be_long = True
-        self._applying.due = 0
-        self.health.tick(now, self._effects)
-        self.members.tick(now, time_ms, self._effects)
-        if self.leading:
-            self.reads.doubt_from, self.reads.told_from = self.raft.quorum_owes_from(now), -1
-            self._due.propose(self.machine, now, time_ms)
-            self._proposals.queue(self.health.upgrade.due(self.machine))
-            self.snapshots.stop_stalled(now)
-        elif self.raft.leader is not None:
-            self._rounds.keep_in_touch(self.raft.leader, now, self._effects)
-            self.machine.next_due_ms(time_ms)  # to keep up with deadlines that have moved
-        elif now - self._leader_known_at > self.settings.raft.election_ms:
-            why = self.members.gate.standing or "no leader is known here"
-            self.desk.send_away(codes.NO_QUORUM, why)
-        unheard_ms = self.reads.unheard_ms(now, self.desk.touched, self.machine.revision)
-        self.desk.send_away_unheard(unheard_ms, self.machine)
-        for client, serial, _read in self.reads.tick(now):
-            client.read_refused(serial, codes.BEHIND, "this replica has not caught up so far")

@@ -25,7 +25,8 @@ from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import Write
 from coordsvc.replica.messages import PeerMessage
-from coordsvc.replica.replica import Recovered, Replica, ReplicaSettings
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.queries import Pages
 from coordsvc_client.conversation import Conversation

@@ -11,12 +11,13 @@ from coordsvc.base.ids import Index
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc_client.claims import Claim, ClaimState
-from coordsvc_client.conversation import Conversation, State
+from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.moves import Moves
 from coordsvc_client.silence import NEVER
+from coordsvc_client.standing import State
 from tests.sim.clock import SimClock
 from tests.sim.network import SimNetwork, Stream
 from tests.sim.observer import Observer
@@ -351,7 +352,7 @@ class SimClient:
     def _change_over(self) -> None:
         """Leave this server for the leader."""
         self._next_wire, self._moving = self._moving, None
-        self._moves.moved(self.conversation.leader, self.clock.now_ms())
+        self._moves.moved(self.conversation.cluster.leader, self.clock.now_ms())
         if self._wire is not None:
             self._leave(self._wire)
 
@@ -377,7 +378,7 @@ class SimClient:
     def _leave(self, wire: _Wire) -> None:
         conversation = self.conversation
         was_welcome, farewell = conversation.welcomed, conversation.farewell
-        self._moves.served_by(conversation.node)
+        self._moves.served_by(conversation.cluster.node)
         self._wire = None
         wire.stream.abort()
         conversation.end(self._now_ms())
@@ -398,12 +399,14 @@ class SimClient:
             or self._moving is not None
             or self._wire is None
             or not conversation.welcomed
-            or conversation.leader == conversation.node
-            or not self._moves.is_due(conversation.leader, conversation.leader_address, now)
+            or conversation.cluster.leader == conversation.cluster.node
+            or not self._moves.is_due(
+                conversation.cluster.leader, conversation.cluster.leader_address, now
+            )
         ):
             return
         self._moves.tried(now)
-        self._moving = self._open(parse_address(conversation.leader_address))
+        self._moving = self._open(parse_address(conversation.cluster.leader_address))
         self._moving.left = self._wire
 
     # Leaving a silent server.
@@ -428,7 +431,7 @@ class SimClient:
             return
         assert left is not None
         self._escape, self._fleeing = None, False
-        self._moves.shun(self.conversation.node, str(left.address), self.clock.now_ms())
+        self._moves.shun(self.conversation.cluster.node, str(left.address), self.clock.now_ms())
         if self._next_wire is not None:
             self._next_wire.stream.abort()
         self._next_wire = wire

@@ -13,7 +13,7 @@ from typing import Final
 from unittest import mock
 
 from coordsvc.base import limits
-from coordsvc.replica import replica as replica_module
+from coordsvc.replica import turning
 from tests.sim.faults import KINDS, NEED_PEERS
 from tests.sim.node import SimServer
 from tests.sim.run import Run, Tuning
@@ -111,7 +111,7 @@ class Day:
         run = self.run
         with (
             run.small_limits(),
-            mock.patch.object(replica_module, "HOUSEKEEPING_MS", HOUSEKEEPING_MS),
+            mock.patch.object(turning, "HOUSEKEEPING_MS", HOUSEKEEPING_MS),
         ):
             run.begin()
             for hour in range(self.hours):

@@ -29,7 +29,7 @@ REAL_MEMBERS: Final = "integration/test_members.py::test_"
 REAL_PAUSE: Final = "integration/test_pause.py::test_"
 REAL_RESTART: Final = "integration/test_restart.py::test_"
 REAL_START_UP: Final = "integration/test_start_up.py::test_"
-REPLICA: Final = "unit/replica/test_replica.py::test_"
+TURNING: Final = "unit/replica/test_turning.py::test_"
 REPLICA_DESK: Final = "unit/replica/test_desk.py::test_"
 REPLICA_MEMBERS: Final = "unit/replica/test_members.py::test_"
 REPLICA_RESTORATION: Final = "unit/replica/test_restoration.py::test_"
@@ -414,7 +414,7 @@ HOSTILITY: Final = (
         "heartbeats and renewals are not held up",
         "checker:sessions.SessionChecker.expired",
         "fault:slow disk",
-        REPLICA + "a_long_catch_up_is_spread_over_turns",
+        TURNING + "a_long_catch_up_is_spread_over_turns",
         SNAPSHOTS + "a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long",
     ),
     _row(

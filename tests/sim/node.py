@@ -22,7 +22,8 @@ from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.replica.comparing import UNVOUCHED
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.recover import recover
-from coordsvc.replica.replica import Recovered, Replica, ReplicaSettings
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.vault import SnapshotGoneError, Vault
 from coordsvc.state.queries import Pages
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotStore, SnapshotWriter

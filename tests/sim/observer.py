@@ -13,7 +13,8 @@ from coordsvc.raft.node import Role
 from coordsvc.replica.applying import Apply, Skip
 from coordsvc.replica.codec import decode_entries
 from coordsvc.replica.effects import Effects, Write
-from coordsvc.replica.replica import Recovered, Replica
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.settings import Recovered
 from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.parsing import read_entry

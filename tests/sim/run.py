@@ -16,7 +16,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.raft.node import RaftSettings
 from coordsvc.replica import checkpoints
 from coordsvc.replica.compaction import CompactionSettings
-from coordsvc.replica.replica import ReplicaSettings
+from coordsvc.replica.settings import ReplicaSettings
 from coordsvc.state.machine import StateMachine
 from tests.sim.checkers.revisions import check_real_time
 from tests.sim.client import ClientSettings, SimClient

@@ -11,7 +11,6 @@ from typing import Self, TypeAlias, cast
 
 from coordsvc_client.chroot import join
 from coordsvc_client.client import TreeClient
-from coordsvc_client.conversation import State
 from coordsvc_client.errors import (
     BadRequest,
     CoordError,
@@ -27,6 +26,7 @@ from coordsvc_client.errors import (
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
 from coordsvc_client.recipes.parting import leave, take_back_own, taken_back
+from coordsvc_client.standing import State
 from coordsvc_client.wire import codes, ops
 
 PAUSE_S = 0.5

@@ -1,23 +1,27 @@
-"""The server's side of one native connection, without I/O.
+"""What a native client asks, taken up without I/O: its greeting, mutations, reads and watches.
 
 Mutations go on to the replica as the client's own bytes; reads come back through `serve` when
-their consistency allows; what is to be sent gathers in an outbox that leaves as one frame, when
-the bytes at hand are dealt with or at the end of the turn.
+their consistency allows. How answers and news leave is in `connection.py`.
 """
 
 from __future__ import annotations
 
 from functools import partial
-from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.errors import Refused
-from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
-from coordsvc.base.packing import pack
-from coordsvc.base.values import Value
+from coordsvc.base.ids import Millis, Serial, SessionId
 from coordsvc.protocols.identity import with_super
 from coordsvc.protocols.native import listings, watching
 from coordsvc.protocols.native.backlog import Backlog, is_ping
+from coordsvc.protocols.native.connection import (
+    ATTACHING,
+    CLOSED,
+    GREETING,
+    HOLDING,
+    OPEN,
+    Connection,
+)
 from coordsvc.protocols.native.decoding import UNCOUNTED_BYTES, decode_counted, refusal_of
 from coordsvc.protocols.native.greeting import Hello, HelloError, read_hello
 from coordsvc.protocols.native.hall import Hall
@@ -32,46 +36,29 @@ from coordsvc.protocols.native.reads import (
     weight_of,
 )
 from coordsvc.protocols.native.sender import authenticated, has_moved, signed
-from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.disk_room import grows
-from coordsvc.replica.ports import Client
 from coordsvc.replica.reads import is_served_at_once
-from coordsvc.state.acl import READ, Who, who_at
-from coordsvc.state.events import Event, LockChange
+from coordsvc.state.acl import Who, who_at
 from coordsvc.state.foreign import fault_of
 from coordsvc.state.parsing import validate
 from coordsvc.state.plain import is_plain
-from coordsvc.state.results import Applied
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode, frame_of
-
-_GREETING: Final = 0  # waits for HELLO
-_ATTACHING: Final = 1  # HELLO is being carried out; requests behind it wait
-_OPEN: Final = 2
-_HOLDING: Final = 3  # a watch waits for room, and requests behind it: no answer is to pass events
-_CLOSED: Final = 4
+from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode
 
 
-class NativeConversation(Client, Talk):
-    """One connection."""
+class NativeConversation(Connection):
+    """One connection, and what its client asks."""
 
     __slots__ = (
-        "_address", "_backlog", "_congested", "_dirty", "_hall", "_hello", "_looks", "_named",
-        "_outbox", "_packed", "_prefix", "_reading", "_replica", "_splitter", "_stage", "_who",
-        "clogged", "closed", "pending", "session", "told", "unsent_bytes",
+        "_address", "_backlog", "_hello", "_named", "_prefix", "_reading", "_splitter", "clogged",
     )  # fmt: skip
 
     def __init__(self, hall: Hall, address: str, known_as: Who = ()) -> None:
-        self._hall = hall
-        self._replica = hall.replica
+        super().__init__(hall, with_super((*who_at(address), *known_as), hall.super_users))
         self._address = address
-        self._who = with_super((*who_at(address), *known_as), hall.super_users)
         self._named = bool(known_as)  # it is more than the address of its session
-        self._stage = _GREETING
-        self.closed = False
-        """Whether the connection is to be closed once everything is sent."""
         self.clogged = False
         """Whether so much waits in the backlog that no more should be read for now.
 
@@ -81,37 +68,18 @@ class NativeConversation(Client, Talk):
         self._splitter = FrameSplitter()
         self._hello: Hello | None = None
         self._prefix = b""
-        self._outbox: list[list[Value] | bytes] = []
-        self._packed = False  # some of the outbox is packed already
-        self._dirty = False  # this stands in the hall's list of those
-        self.told = False
-        """Whether this stands in the hall's queue of those."""
-        self.unsent_bytes = 0  # of the data in the outbox, roughly
-        self._looks = 0  # at locks, sessions and past events, since the outbox was emptied
         self._backlog: Backlog | None = None
         self._reading = 0
-        self._congested = False
-        self.session: SessionId = 0
-        self.pending: dict[Serial, bytes] = {}
 
     # ------------------------------------------------------------------ from the client
 
-    @property
-    def waits_for_greeting(self) -> bool:
-        """Whether the client has yet to say who it is."""
-        return self._stage == _GREETING
-
-    def is_silent(self, _now: Millis) -> bool:
-        """Never: the leader tells of a session that was not heard from."""
-        return False
-
     def receive_data(self, data: bytes, now: Millis) -> None:
         """Take what came from the client."""
-        if self._stage == _CLOSED:
+        if self._stage == CLOSED:
             return
         try:
             bodies = self._splitter.split(data)
-            if self._stage >= _OPEN:
+            if self._stage >= OPEN:
                 if self.session:
                     self._replica.touch(self.session, now)
                 for body in bodies:
@@ -130,14 +98,14 @@ class NativeConversation(Client, Talk):
 
     def lost(self) -> None:
         """The connection is gone."""
-        self._stage, self.closed = _CLOSED, True
+        self._stage, self.closed = CLOSED, True
         self._hall.crowd.leave(self)
         self._replica.disconnect(self)
 
     def _before_open(self, bodies: list[bytes], now: Millis) -> None:
-        if bodies and self._stage == _GREETING:
+        if bodies and self._stage == GREETING:
             self._greet(read_hello(decode_counted(bodies.pop(0))), now)
-        if self._stage == _OPEN:  # a connection without a session is open at once
+        if self._stage == OPEN:  # a connection without a session is open at once
             for body in bodies:
                 self._request(body, now)
             return
@@ -163,7 +131,7 @@ class NativeConversation(Client, Talk):
         if hello.credentials:
             digest = self._hall.super_digest
             self._who, self._named = authenticated(self._who, hello.credentials, digest), True
-        self._stage = _ATTACHING
+        self._stage = ATTACHING
         self._replica.connect(self)
         needed = hello.last_revision
         if hello.session == ops.NO_SESSION:  # a session is opened behind what is decided anyway
@@ -200,8 +168,8 @@ class NativeConversation(Client, Talk):
         self._replica.enter(self, ops.OPEN_SESSION, *arguments)
 
     def _request(self, body: bytes, now: Millis) -> None:
-        if self._stage != _OPEN:
-            if self._stage == _CLOSED:
+        if self._stage != OPEN:
+            if self._stage == CLOSED:
                 return  # what came behind a request that ended the connection: order must hold
             if not is_ping(body):  # which keeps a lease, and shows nobody a change
                 self._hold([body])
@@ -302,38 +270,14 @@ class NativeConversation(Client, Talk):
 
     def welcomed(self, session: SessionId, password: bytes, timeout_ms: Millis) -> None:
         """Answer HELLO and take up the requests that came behind it."""
-        if self._stage != _ATTACHING:
+        if self._stage != ATTACHING:
             return
-        self._stage = _OPEN
+        self._stage = OPEN
         self.session = session
         self._prefix = command_prefix(session)
         self._named |= has_moved(self._replica.machine.sessions.by_id.get(session), self._address)
         self._send(self._hall.welcome(session, password, timeout_ms))
         self._take_backlog()
-
-    def rejected(self, code: int, text: str) -> None:
-        """Say goodbye and close."""
-        if self._stage == _CLOSED:
-            return
-        if self._replica.health.differs:
-            self._cut_watches()  # a wrong state tells its watchers nothing, or what is not so
-        self._send([ops.GOODBYE, code, text])
-        self._stage, self.closed = _CLOSED, True
-        self._replica.disconnect(self)
-
-    def decided(self, applied: Applied) -> None:
-        """Answer a mutation."""
-        if applied.code:
-            self._hall.count_failure(applied.code)
-        self._send([applied.serial, applied.code, applied.revision, applied.value])
-
-    def refused(self, serial: Serial, code: int, text: str) -> None:
-        """Answer a request that was not carried out."""
-        if serial == 0:  # the attachment itself could not be confirmed
-            self.rejected(code, text)
-            return
-        self._hall.count_failure(code)
-        self._send([serial, code, self._replica.applied, text])
 
     def read_refused(self, serial: Serial, code: int, text: str) -> None:
         """Answer a read that could not be served."""
@@ -342,7 +286,7 @@ class NativeConversation(Client, Talk):
 
     def serve(self, read: object) -> None:
         """Answer a read now."""
-        if self._stage == _CLOSED:
+        if self._stage == CLOSED:
             return
         if type(read) is Read:
             self._reading -= 1
@@ -389,44 +333,11 @@ class NativeConversation(Client, Talk):
         self._packed = True
         self._send(message)
 
-    def notify(self, watch_id: int, event: Event) -> None:
-        """Pass on a change."""
-        if self._stage == _CLOSED:
-            return
-        if event.acl is not None and not event.acl.allows(self._who, READ):
-            return
-        if self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
-            self._cut_watches()
-            return
-        hall = self._hall
-        message = hall.events.encode(watch_id, event)
-        self.unsent_bytes += len(message if type(message) is bytes else event.data or b"")
-        self._outbox.append(message)
-        self._packed = True
-        if not (self.told or self._dirty):
-            self.told = True
-            hall.told.append(self)
-
-    def watch_lost(self, watch_id: int, code: int, revision: Index) -> None:
-        """Tell that a watch has ended."""
-        self._send([ops.WATCH_LOST, watch_id, code, revision])
-
-    def lock_changed(self, change: LockChange, revision: Index) -> None:
-        """Pass on what became of a claim."""
-        self._send(
-            [ops.LOCK_EVENT, change.path, change.request, change.state, change.token, revision]
-        )
-
-    def leader_changed(self, leader: NodeId | None, term: Term) -> None:
-        """Pass on who leads, and who the members are."""
-        if self._stage >= _OPEN:
-            self._send(self._hall.news_of(leader, term))
-
     # ------------------------------------------------------------------ watches
 
     def _watch(self, watch: Watch) -> None:
         if watching.must_wait(self._hall, watch):
-            self._stage, self._backlog = _HOLDING, self._backlog or Backlog()
+            self._stage, self._backlog = HOLDING, self._backlog or Backlog()
             self._backlog.watches += 1
             self._reading += 1
             self._hall.crowd.wait(self, partial(self._watch_at_last, watch, self._backlog))
@@ -450,8 +361,8 @@ class NativeConversation(Client, Talk):
     def _watch_at_last(self, watch: Watch, backlog: Backlog) -> None:
         self.serve(watch)
         backlog.watches -= 1
-        if self._stage == _HOLDING and not backlog.watches:
-            self._stage = _OPEN
+        if self._stage == HOLDING and not backlog.watches:
+            self._stage = OPEN
             self._take_backlog()
 
     def _unwatch(self, read: Read) -> None:
@@ -459,38 +370,3 @@ class NativeConversation(Client, Talk):
         assert isinstance(watch_id, int)
         self._replica.watches.remove(self, watch_id)
         self._send([read.serial, codes.OK, self._replica.applied, None])
-
-    def _cut_watches(self) -> None:
-        """The client does not read: end its watches, so that memory stays bounded."""
-        for watch_id in self._replica.watches.remove_listener(self):
-            self.watch_lost(watch_id, codes.COMPACTED, self._replica.applied)
-
-    # ------------------------------------------------------------------ to the client
-
-    def congested(self, is_so: bool) -> None:
-        """More than limits.OUTBOX_BYTES_MAX are unsent, or no longer."""
-        self._congested = is_so
-
-    def _send(self, message: list[Value] | bytes) -> None:
-        if self._stage == _CLOSED:
-            return
-        if not self._dirty:
-            self._dirty = True
-            self._hall.dirty.append(self)
-        self._outbox.append(message)
-
-    def data_to_send(self) -> bytes:
-        """Return the frames that hold everything gathered since the last call."""
-        messages = self._outbox
-        self._outbox = []
-        self.unsent_bytes = self._looks = 0
-        self._dirty = False
-        if self._packed:
-            self._packed = False
-            return self._hall.events.frames(messages)
-        if not messages:
-            return b""
-        frame = frame_of(pack(messages))
-        if len(frame) <= limits.FRAME_BYTES_MAX:
-            return frame
-        return b"".join(frame_of(pack([message])) for message in messages)

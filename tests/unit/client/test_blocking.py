@@ -8,8 +8,8 @@ import pytest
 from coordsvc_client import blocking
 from coordsvc_client.blocking import CallFailed, Connection, Unreachable, clock_ms
 from coordsvc_client.claims import ClaimState
-from coordsvc_client.conversation import State
 from coordsvc_client.silence import NEVER
+from coordsvc_client.standing import State
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import SESSION, STAT, FakeServer
 

@@ -2,9 +2,10 @@
 
 import pytest
 
-from coordsvc_client.conversation import REFUSALS_MAX, State
+from coordsvc_client.conversation import REFUSALS_MAX
 from coordsvc_client.greeting import HELLO_WAIT_MS
 from coordsvc_client.silence import NEVER, SILENCE_MS
+from coordsvc_client.standing import State
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, encode_frame
 from tests.unit.client.conftest import Talk
@@ -108,40 +109,6 @@ def test_what_an_event_has_shown_is_not_read_older_elsewhere(open_talk, message)
     assert open_talk.sent()[0][3] == 900
     open_talk.conversation.end(10)
     assert open_talk.conversation.greet(20).hello.count(encode_frame(900)[4:]) == 1
-
-
-def test_the_lease_ends_by_the_clock_and_comes_back_with_a_proof(open_talk):
-    talk = open_talk
-    talk.conversation.end(100)
-    assert talk.conversation.deadline() == 9_000
-    talk.conversation.wake(8_999)
-    assert talk.states[-1] is State.SUSPENDED
-    talk.conversation.wake(9_000)
-    assert talk.states[-1] is State.LOST
-    talk.conversation.begin(9_500)
-    talk.welcome(now=9_600)
-    assert talk.states[-1] is State.LOST
-    talk.sent(now=9_600)
-    talk.say([1, codes.OK, 60, None], now=9_700)
-    assert talk.states[-1] is State.CONNECTED
-
-
-@pytest.mark.parametrize("code", [codes.SESSION_EXPIRED, codes.BAD_PASSWORD])
-def test_a_refused_session_is_gone_and_what_was_sent_behind_the_greeting_was_not_done(
-    open_talk, code
-):
-    talk = open_talk
-    talk.conversation.end(10)
-    talk.conversation.requests.mutate(ops.CLOSE, (), talk.done)
-    talk.conversation.begin(20)
-    talk.sent(now=20)
-    talk.say([ops.GOODBYE, code, "no"], now=30)
-    assert talk.answers == [(codes.SESSION_EXPIRED, 0, "the session has ended")]
-    assert talk.states[-1] is State.LOST
-    assert talk.conversation.farewell.code == code
-    talk.conversation.end(40)
-    talk.conversation.begin(50)
-    assert talk.sent(now=50)[0][3:5] == [0, b"password-2"]
 
 
 def test_answers_behind_the_word_of_expiry_in_one_frame_are_heard(open_talk):
@@ -322,17 +289,6 @@ def test_a_session_that_was_slow_to_open_is_not_slow_to_look_for_a_server():
     assert waits_in_vain_ms(talk.conversation, now) == [HELLO_WAIT_MS] * 4
 
 
-def test_a_ping_goes_out_first_and_its_silence_ends_the_connection(open_talk):
-    talk = open_talk
-    talk.conversation.requests.read(ops.GET, ("/a",), talk.done)
-    talk.conversation.wake(2_500)
-    assert [frame[0] for frame in talk.sent(now=2_500)] == [ops.PING, ops.GET]
-    talk.conversation.wake(2_500 + 3_332)
-    assert talk.conversation.farewell is None
-    talk.conversation.wake(2_500 + 3_333)
-    assert talk.conversation.farewell is not None
-
-
 def test_nothing_new_is_sent_while_draining(open_talk):
     talk = open_talk
     talk.conversation.draining = True
@@ -370,7 +326,7 @@ def test_a_cluster_restored_from_the_one_it_knew_is_taken(open_talk):
         open_talk.conversation.begin(0)
         open_talk.welcome(cluster=name, more=more)
         assert open_talk.conversation.welcomed
-        assert open_talk.conversation.cluster == name
+        assert open_talk.conversation.cluster.name == name
     open_talk.conversation.end(0)
     open_talk.conversation.begin(0)
     open_talk.welcome(cluster="other", more=[["x"]])
@@ -389,10 +345,13 @@ def test_an_answer_may_be_longer_than_any_request(open_talk):
 
 def test_who_leads_is_kept(open_talk):
     open_talk.say([ops.LEADER, "n3", "h3:1", 9, ["h1:1", "h3:1"]])
-    assert open_talk.conversation.servers == ("h1:1", "h3:1")
+    assert open_talk.conversation.cluster.servers == ("h1:1", "h3:1")
     open_talk.say([ops.LEADER, "n3", "h3:1", 9])
-    assert open_talk.conversation.servers == ("h1:1", "h3:1")
-    assert (open_talk.conversation.leader, open_talk.conversation.leader_address) == ("n3", "h3:1")
+    assert open_talk.conversation.cluster.servers == ("h1:1", "h3:1")
+    assert (
+        open_talk.conversation.cluster.leader,
+        open_talk.conversation.cluster.leader_address,
+    ) == ("n3", "h3:1")
 
 
 @pytest.mark.parametrize(
@@ -453,18 +412,6 @@ def test_nothing_that_begins_later_is_due_before_the_calm_is_over(open_talk):
     assert conversation.calm_ms, "an answer changes nothing"
     conversation.end(500)
     assert conversation.calm_ms == 0
-
-
-def test_a_lease_that_is_proved_late_may_end_soon(open_talk):
-    talk, conversation = open_talk, open_talk.conversation
-    conversation.requests.read(ops.GET, ("/a",), talk.done)
-    talk.sent(now=100)
-    conversation.wake(9_000)
-    conversation.deadline()
-    assert (conversation.state, conversation.calm_ms > 0) == (State.LOST, True)
-    talk.say([1, codes.OK, 51, None], now=9_050)
-    assert (conversation.state, conversation.calm_ms) == (State.CONNECTED, 0)
-    assert conversation.deadline() <= 9_100
 
 
 def test_the_error_of_a_callback_at_its_deadline_does_not_put_the_end_of_the_lease_off(open_talk):

@@ -1,6 +1,6 @@
 """A server that falls silent: knocks, and a greeting said beside the conversation."""
 
-from coordsvc_client.conversation import State
+from coordsvc_client.standing import State
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
 
@@ -52,7 +52,7 @@ def test_a_greeting_said_beside_the_conversation_is_gone_on_with(open_talk):
     greeting.receive(encode_frame([welcome]))
     talk.conversation.end(1_010)
     talk.conversation.begin(1_010, greeting)
-    assert (talk.conversation.node, talk.conversation.revision) == ("n2", 60)
+    assert (talk.conversation.cluster.node, talk.conversation.revision) == ("n2", 60)
     assert [frame[0] for frame in talk.sent(now=1_010)] == [ops.PING, ops.CLOSE]
     assert talk.states == [State.CONNECTED, State.SUSPENDED, State.CONNECTED]
 

@@ -7,7 +7,8 @@ from coordsvc.raft.messages import HardState, Membership, SnapshotMeta
 from coordsvc.raft.node import RaftSettings, RecoveredRaft
 from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import Write
-from coordsvc.replica.replica import Recovered, Replica, ReplicaSettings
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.state import versions
 from coordsvc.state.machine import StateMachine
 

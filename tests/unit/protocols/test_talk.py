@@ -15,9 +15,12 @@ def test_each_language_has_it(language):
     mine = inspect.signature(language.data_to_send)
     assert mine == inspect.signature(Talk.data_to_send)
     assert {Talk, Client} < set(language.__mro__), "compiled, it would be called by name"
-    for base in language.__mro__[1:]:
-        inherited = {name for name in vars(base) if not name.startswith("_")} - set(vars(language))
+    conversation, connection, *ports = language.__mro__
+    own = {*vars(conversation), *vars(connection)}
+    for port in ports:
+        inherited = {name for name in vars(port) if not name.startswith("_")} - own
         assert not inherited, "these would do nothing, and nobody be told"
-    assert "told" in language.__slots__
+    assert connection.__name__ == "Connection"
+    assert "told" in connection.__slots__
     assert not language.__dictoffset__, "each connection would have a dictionary"
     assert language.__hash__ is object.__hash__, "a conversation is itself and equals no other"

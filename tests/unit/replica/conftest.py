@@ -17,7 +17,8 @@ from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import LogReset, Write
 from coordsvc.replica.recover import recover
-from coordsvc.replica.replica import Replica, ReplicaSettings
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.settings import ReplicaSettings
 from coordsvc.replica.vault import SnapshotGoneError, Vault
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog

@@ -2,9 +2,8 @@
 
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import AppendReply, Heartbeat, HeartbeatReply
-from coordsvc.replica import applying, messages
+from coordsvc.replica import messages
 
 
 def history_of(replica, path):
@@ -39,55 +38,6 @@ def test_a_client_of_a_follower_reads_its_own_write_there(cluster):
     assert client.told[-1][:2] == ("served", b"mine")
 
 
-def test_a_new_term_is_written_also_where_nothing_is_promised(cluster):
-    follower = cluster.followers[0]
-    term = cluster[follower].raft.term + 1
-    cluster[follower].receive(cluster.leader, Heartbeat(term, 0, 0), cluster.now)
-    cluster.members[follower].turn()
-    cluster.members[follower].crash()
-    cluster.members[follower].boot()
-    assert cluster[follower].raft.term == term
-
-
-def test_what_arrives_in_one_turn_shares_one_write(cluster):
-    client = cluster.client(cluster.leader)
-    for number in range(10):
-        client.put(f"/{number}")
-    effects = cluster[cluster.leader].take_effects(cluster.now, 1)
-    assert len(effects.writes) == 1
-    assert effects.writes[0].last - effects.writes[0].first == 9
-
-
-def test_what_gathers_in_a_turn_wants_another_and_shares_a_write_with_what_came_since(cluster):
-    leader, client = cluster[cluster.leader], cluster.client(cluster.leader)
-    for number in range(3):
-        client.put(f"/{number}")
-    assert not leader.take_effects(cluster.now, 1, True).writes
-    assert not leader.is_quiet
-    assert leader.catch_up(cluster.now), "nothing else may ever call for a turn"
-    client.put("/3")
-    (write,) = leader.take_effects(cluster.now, 1).writes
-    assert write.last - write.first == 3
-    assert not leader.catch_up(cluster.now)
-
-
-def test_what_was_only_taken_note_of_needs_no_turn(cluster):
-    leader = cluster[cluster.leader]
-    assert leader.is_quiet
-    client = cluster.client(cluster.leader)
-    client.put("/x")
-    assert not leader.is_quiet, "a command is to be proposed"
-    effects = leader.take_effects(cluster.now, 1)
-    leader.catch_up(cluster.now)
-    assert leader.is_quiet, "it is under way"
-    client.put("/y")
-    leader.take_effects(cluster.now, 1)
-    assert leader.is_quiet, "it waits for the write before it"
-    (_,) = effects.writes
-    assert leader.persisted(cluster.now), "now it can be proposed"
-    assert not leader.is_quiet
-
-
 def test_our_own_sync_calls_for_a_turn_if_it_commits(cluster):
     leader = cluster[cluster.leader]
     cluster.client(cluster.leader).put("/x")
@@ -97,27 +47,6 @@ def test_our_own_sync_calls_for_a_turn_if_it_commits(cluster):
     assert leader.is_quiet, "one of three is no majority"
     assert leader.persisted(cluster.now)
     assert not leader.is_quiet
-
-
-def test_messages_can_be_taken_ahead_of_the_turn_and_are_not_sent_twice(cluster):
-    name = cluster.followers[0]
-    follower = cluster[name]
-    client = cluster.client(cluster.leader)
-    client.put("/x")
-    append = next(
-        message
-        for to, message in cluster[cluster.leader].take_effects(cluster.now, 1).send
-        if to == name
-    )
-    follower.receive(cluster.leader, append, cluster.now)
-    effects = follower.take_effects(cluster.now, 1)
-    assert (len(effects.writes), effects.send) == (1, [])
-    assert follower.take_messages() == [], "the acknowledgement waits for the disk"
-    assert not follower.persisted(cluster.now), "that calls for no turn"
-    ((to, reply),) = follower.take_messages()
-    assert (to, reply.index) == (cluster.leader, follower.raft.last_index)
-    assert follower.is_quiet
-    assert not follower.take_effects(cluster.now, 1)
 
 
 def test_a_heartbeat_is_answered_without_a_turn(cluster):
@@ -143,71 +72,6 @@ def test_a_retried_serial_is_answered_once_with_the_first_answer(cluster):
     assert len(client.of("decided")) == 3
 
 
-def test_writes_apply_in_order_when_the_client_s_own_replica_becomes_leader(cluster):
-    follower = cluster.followers[0]
-    client = cluster.client(follower)
-    old = cluster.leader
-    cluster.hold(follower, old)
-    client.put("/first")
-    cluster.settle()  # forwarded, and lost on the way
-    cluster.isolate(old)
-    other = next(n for n in "abc" if n not in (old, follower))
-    replica = cluster[follower]
-    become_leader(cluster, follower, other)
-    assert replica.leading
-    client.put("/second")  # in the turn in which it began to lead
-    cluster.settle()
-    cluster.advance(300)
-    assert [client.answers[s].code for s in (1, 2)] == [codes.OK, codes.OK]
-    assert client.answers[1].revision < client.answers[2].revision
-
-
-def become_leader(cluster, name, other):
-    """Elect `name` with the vote of `other`, up to the input that makes it lead."""
-    replica = cluster[name]
-    cluster.hold(other, name)
-    for _ in range(200):
-        replica.wake(cluster.now)
-        for member in cluster.up():
-            member.turn()
-        cluster.deliver()
-        for member in cluster.up():
-            if member.name != name:
-                member.turn()
-        queue = cluster.queues.get((other, name))
-        cluster.release(other, name)
-        while queue and not replica.leading:
-            cluster.members[name].replica.receive(other, codec.decode(queue.popleft()), cluster.now)
-        cluster.hold(other, name)
-        if replica.leading:
-            cluster.release(other, name)
-            return
-        cluster.now += 20
-    raise AssertionError("not elected")
-
-
-def test_writes_apply_in_order_when_the_leader_changes_within_a_turn(cluster):
-    old, follower = cluster.leader, cluster.followers[0]
-    other = next(n for n in "abc" if n not in (old, follower))
-    client = cluster.client(follower)
-    cluster.hold(follower, old)
-    client.put("/first")
-    cluster.settle()  # on its way to a leader who will not take it any more
-    cluster.hold(other, follower)
-    assert cluster[old].hand_over(cluster.now, other)
-    cluster.settle()
-    assert cluster[other].leading
-    cluster.release(follower, old)
-    cluster.release(other, follower)
-    cluster.deliver()
-    assert cluster[follower].raft.leader == other
-    client.put("/second")  # in the turn in which the follower hears of the new leader
-    cluster.settle()
-    cluster.advance(500)
-    assert [client.answers[s].code for s in (1, 2)] == [codes.OK, codes.OK]
-    assert client.answers[1].revision < client.answers[2].revision
-
-
 def test_a_forward_of_an_earlier_reign_is_not_taken(cluster):
     """Half of a client's writes could be: those that came after the leader was back."""
     leader = cluster[cluster.leader]
@@ -216,18 +80,6 @@ def test_a_forward_of_an_earlier_reign_is_not_taken(cluster):
     leader.receive(follower, messages.Forward(leader.raft.term - 1, [], [b"x"]), cluster.now)
     cluster.settle()
     assert leader.raft.last_index == last
-
-
-def test_a_read_that_waited_for_a_leader_is_served_when_its_own_replica_leads(cluster):
-    old, follower = cluster.leader, cluster.followers[0]
-    other = next(n for n in "abc" if n not in (old, follower))
-    client = cluster.client(follower)
-    cluster.isolate(old)
-    become_leader(cluster, follower, other)
-    client.read("r", now=cluster.now)
-    cluster.settle()
-    cluster.advance(200)
-    assert [each[1] for each in client.of("served")] == ["r"]
 
 
 def test_a_large_backlog_is_forwarded_and_logged_in_pieces(cluster):
@@ -379,25 +231,6 @@ def test_acknowledged_writes_survive_the_crash_of_all(cluster):
     cluster.elect()
     for name in "abc":
         assert all(f"/{number}" in cluster[name].machine.tree.nodes for number in range(20))
-
-
-def test_a_long_catch_up_is_spread_over_turns(cluster, monkeypatch):
-    monkeypatch.setattr(applying, "APPLIED_PER_TURN_MAX", 3)
-    client = cluster.client(cluster.leader)
-    for number in range(10):
-        client.put(f"/{number}")
-    cluster.settle()
-    assert len(client.answers) == 10
-
-
-def test_things_are_done_in_time_by_one_tick_and_not_by_many(cluster):
-    client = cluster.client(cluster.leader)
-    client.do(ops.CREATE, "/t", b"", ops.TTL, False, False, 500, [])
-    cluster.settle()
-    before = cluster[cluster.leader].applied
-    cluster.advance(1_000)
-    assert "/t" not in cluster[cluster.leader].machine.tree.nodes
-    assert cluster[cluster.leader].applied <= before + 2
 
 
 def test_a_clock_that_is_set_back_an_hour_does_not_stop_what_waits_for_a_time(cluster):

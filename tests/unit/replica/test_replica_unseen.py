@@ -1,7 +1,7 @@
 """A follower without clients applies many entries together; nobody who comes can tell."""
 
 from coordsvc.base.vocabulary import ops
-from coordsvc.replica import applying, replica
+from coordsvc.replica import applying, turning
 
 
 def write_one_by_one(cluster, client, count):
@@ -17,13 +17,13 @@ def test_a_follower_at_whom_nobody_looks_applies_many_together(cluster, monkeypa
     monkeypatch.setattr(applying, "PUT_OFF_MAX", 30)
     leader, (one, other) = cluster[cluster.leader], map(cluster.__getitem__, cluster.followers)
     client, _looks = cluster.client(cluster.leader), cluster.client(cluster.followers[1])
-    cluster.advance(2 * replica.HOUSEKEEPING_MS)
+    cluster.advance(2 * turning.HOUSEKEEPING_MS)
     first = write_one_by_one(cluster, client, 1)
     assert one.applied == first, "there is nothing to gather for yet"
     last = write_one_by_one(cluster, client, 20)
     assert (one.applied, other.applied, leader.applied) == (first, last, last)
     assert one.is_quiet
-    cluster.advance(replica.HOUSEKEEPING_MS)
+    cluster.advance(turning.HOUSEKEEPING_MS)
     assert one.applied == last
     last = write_one_by_one(cluster, client, 100)
     assert last - one.applied < 30
@@ -42,7 +42,7 @@ def test_who_comes_to_a_follower_finds_applied_what_is_decided(cluster, make_cli
         follower.administer(ops.TICK, [], lambda _applied: None)
 
     for come in (read, order):
-        cluster.advance(replica.HOUSEKEEPING_MS)
+        cluster.advance(turning.HOUSEKEEPING_MS)
         last = write_one_by_one(cluster, client, 20)
         assert follower.applied < last
         come()

@@ -4,7 +4,7 @@ import pytest
 
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.replica.messages import ReadIndexRequest
-from coordsvc.replica.replica import HOUSEKEEPING_MS
+from coordsvc.replica.turning import HOUSEKEEPING_MS
 from tests.unit.replica.callers import Door
 
 

@@ -231,41 +231,6 @@ def test_reads_state_their_revision(house, guest):
 # Locks, leaders, the end.
 
 
-def test_a_grant_is_passed_on_to_who_waits(house, guest):
-    other = house.guest()
-    other.hello()
-    acquire = (ops.ACQUIRE, "/lock", False, True, 0, "")
-    guest.mutate(*acquire)
-    (answer,) = guest.hear()
-    other.mutate(*acquire)
-    other.hear()
-    guest.mutate(ops.RELEASE, "/lock", answer[3][1])
-    guest.hear()
-    (grant,) = other.hear()
-    assert (grant[0], grant[1], grant[3]) == (ops.LOCK_EVENT, "/lock", ops.HELD)
-    assert grant[4] > answer[3][2], "tokens grow"
-
-
-def test_who_leads_is_passed_on(house, guest):
-    guest.talk.leader_changed("b", 7)
-    guest.talk.leader_changed(None, 8)
-    assert guest.hear() == [
-        [ops.LEADER, "b", "b.example:1", 7, SERVERS],
-        [ops.LEADER, "", "", 8, SERVERS],
-    ]
-
-
-def test_a_client_that_is_gone_is_forgotten(house, guest):
-    guest.read(ops.WATCH, "/", ops.WATCH_SUBTREE, 0, False)
-    guest.put("/a")
-    guest.talk.lost()
-    house.turn()
-    assert guest.talk.closed
-    assert len(house.replica.watches) == 0
-    assert "/a" in house.replica.machine.tree.nodes, "what it sent takes effect"
-    assert house.replica.desk.attached == {}
-
-
 @pytest.mark.parametrize("session", [0, ops.NO_SESSION])
 def test_who_has_seen_more_is_taken_in_when_the_server_has_caught_up(house, session):
     guest, seen = house.guest(), house.replica.applied + 2
@@ -356,18 +321,6 @@ def test_on_a_full_disk_copies_of_what_the_state_has_passed_are_answered(house, 
     guest.send([ops.PUT, first, first, "/a", b"", True, []])
     told = {serial: code for serial, code, *_ in guest.hear()}
     assert told == {lost: codes.SUPERSEDED, first: codes.OK}
-
-
-def test_answers_too_large_for_one_frame_come_in_several(guest):
-    for name in "abcde":
-        guest.put(f"/{name}", bytes(limits.DATA_BYTES_MAX))
-        guest.hear()
-    for name in "abcde":
-        guest.read(ops.GET, f"/{name}")
-    guest.house.turn()
-    data = guest.talk.data_to_send()
-    assert int.from_bytes(data[:4], "big") <= limits.FRAME_BYTES_MAX
-    assert len(data) > limits.FRAME_BYTES_MAX
 
 
 @settings(max_examples=150, deadline=None)

@@ -5,11 +5,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coordsvc.base import limits
-from coordsvc.base.vocabulary import codes, ops
+from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX, Reader, pack_buffer, pack_frame
 from coordsvc.state import foreign
-from coordsvc.state.events import Event
 from coordsvc.state.parsing import parse, read_entry
 from tests.garbage import left_in_cycles
 
@@ -65,18 +64,6 @@ def test_closing_takes_the_ephemerals_along(house, guest):
     assert guest.talk.closed
     assert [each.event for each in witness.hear()] == [(numbers.NODE_DELETED, "/e")]
     assert guest.session not in house.machine.sessions.by_id
-
-
-def test_a_silent_session_expires_and_its_connection_is_closed(house, guest):
-    keeper = house.guest()
-    for _ in range(12):
-        house.pass_time(1_000)
-        keeper.ask(numbers.PING, xid=-2)
-    assert guest.session not in house.machine.sessions.by_id
-    assert guest.talk.closed
-    assert keeper.session in house.machine.sessions.by_id
-    assert not keeper.talk.is_silent(house.now)
-    assert keeper.talk.is_silent(house.now + 10_001)
 
 
 # Order.
@@ -146,17 +133,6 @@ def test_an_event_comes_before_the_reply_to_the_write_that_caused_it(guest):
     assert guest.events == [(numbers.NODE_DATA_CHANGED, "/a")]
     assert guest.set("/a", b"newer").error == 0
     assert guest.events == []
-
-
-def test_who_is_only_told_of_events_waits_for_a_slice(house, guest):
-    guest.create("/a")
-    guest.get("/a", watch=True)
-    house.guest().set("/a")
-    assert list(house.hall.told) == [guest.talk]
-    assert guest.talk not in house.hall.dirty
-    guest.send(numbers.PING)
-    assert guest.talk in house.hall.dirty
-    assert [answer.xid for answer in guest.hear()] == [-1, -2]
 
 
 def test_who_authenticates_behind_a_write_does_so_before_the_next(guest):
@@ -258,44 +234,6 @@ def test_growth_is_refused_while_a_disk_is_full_and_deletes_go_on(house, guest):
     delete = (numbers.DELETE, records.pack_path_version("/a", -1))
     assert guest.multi(delete, (numbers.SET_DATA, b"\0\0\0\1/" * 2 + b"\0" * 4)).error
     assert guest.multi(delete).error == 0
-
-
-def test_one_that_does_not_read_is_cut_off(house, guest):
-    guest.create("/a")
-    guest.get("/a", watch=True)
-    guest.talk.congested(True)
-    house.guest().set("/a", b"1")
-    assert guest.talk.closed
-    assert not house.replica.watches.paths
-
-
-@pytest.mark.parametrize("call", ["refused", "read_refused", "watch_lost"])
-def test_what_cannot_be_gone_on_with_ends_it(guest, call):
-    getattr(guest.talk, call)(1, codes.OVERLOADED, 5)
-    assert guest.talk.closed
-    guest.talk.notify(1, Event(1, "/a", 1, (), None))
-    guest.talk.serve(object())
-    guest.raw(b"anything")
-    assert guest.frames() == []
-
-
-def test_a_wrong_state_has_its_watchers_look_again(house, guest):
-    guest.create("/a")
-    guest.get("/a", watch=True)
-    guest.exists("/b", watch=True)
-    guest.children("/a", watch=True)
-    house.replica.health.condemn(0)
-    changed, children = numbers.NODE_DATA_CHANGED, numbers.NODE_CHILDREN_CHANGED
-    assert [answer.event for answer in guest.hear()] == [
-        (changed, "/a"), (changed, "/b"), (children, "/a"),
-    ]  # fmt: skip
-    assert guest.talk.closed
-
-
-def test_what_means_nothing_to_it_is_ignored(guest):
-    guest.talk.leader_changed("b", 3)
-    guest.talk.lock_changed(None, 1)
-    assert guest.frames() == []
 
 
 bodies = st.binary(max_size=40) | st.builds(

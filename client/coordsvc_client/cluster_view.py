@@ -1,0 +1,52 @@
+"""What servers have told a client of their cluster: its name, who leads, where the members are."""
+
+from __future__ import annotations
+
+from coordsvc_client.wire.framing import FrameError
+
+
+class OtherCluster(Exception):
+    """A server belongs to another cluster than the ones before it."""
+
+
+class ClusterView:
+    """The latest word on each; empty until a server has said it."""
+
+    __slots__ = ("leader", "leader_address", "name", "node", "servers")
+
+    def __init__(self) -> None:
+        self.name: str = ""
+        self.node: str = ""
+        """The server at the other end; empty while there is none."""
+        self.leader: str = ""
+        self.leader_address: str = ""
+        self.servers: tuple[str, ...] = ()
+        """Where the members are."""
+
+    def receive_welcome(self, fields: list[object]) -> int:
+        """Take a WELCOME from its revision on (docs/protocol.md), and return that revision.
+
+        Raises:
+            FrameError: the fields have no known shape.
+            OtherCluster: nothing was taken over.
+
+        """
+        match fields:
+            case [int(revision), str(node), str(leader), str(address), str(name), *more]:
+                formerly = more[0] if more and isinstance(more[0], list) else []
+            case _:
+                raise FrameError("a welcome of no known shape")
+        if self.name not in ("", name) and self.name not in formerly:
+            raise OtherCluster(f"this server belongs to cluster {name}, not {self.name}")
+        self.name, self.node = name, node
+        self.receive_news(leader, address, more[1:])
+        return revision
+
+    def receive_news(self, leader: str, address: str, rest: list[object]) -> None:
+        """Take who leads, and where the members are; a server of before says nothing of those."""
+        self.leader, self.leader_address = leader, address
+        match rest:
+            case [list(servers), *_] if servers:
+                self.servers = tuple(server for server in servers if isinstance(server, str))
+            case _:
+                pass

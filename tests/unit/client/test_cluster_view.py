@@ -1,0 +1,45 @@
+"""What a client knows of its cluster."""
+
+import pytest
+
+from coordsvc_client.cluster_view import ClusterView, OtherCluster
+from coordsvc_client.wire.framing import FrameError
+
+
+def known(view):
+    return view.name, view.node, view.leader, view.leader_address, view.servers
+
+
+@pytest.fixture
+def view():
+    view = ClusterView()
+    assert view.receive_welcome([7, "n1", "n2", "h2:1", "one", [], ["h1:1", "h2:1"]]) == 7
+    return view
+
+
+def test_the_first_welcome_tells_everything(view):
+    assert known(view) == ("one", "n1", "n2", "h2:1", ("h1:1", "h2:1"))
+
+
+def test_nothing_is_believed_of_another_cluster(view):
+    before = known(view)
+    with pytest.raises(OtherCluster, match="cluster two, not one"):
+        view.receive_welcome([9, "m1", "m1", "g1:1", "two", ["zero"], ["g1:1"]])
+    assert known(view) == before
+
+
+def test_a_cluster_is_followed_to_its_new_name(view):
+    view.receive_welcome([9, "m1", "m1", "g1:1", "two", ["zero", "one"], ["g1:1"]])
+    assert known(view) == ("two", "m1", "m1", "g1:1", ("g1:1",))
+
+
+@pytest.mark.parametrize("rest", [[], [[]], ["h3:1"]])
+def test_the_members_stay_known_where_news_names_none(view, rest):
+    view.receive_news("n1", "h1:1", rest)
+    assert known(view) == ("one", "n1", "n1", "h1:1", ("h1:1", "h2:1"))
+
+
+@pytest.mark.parametrize("fields", [[], [7, "n1", "n2", "h2:1"], ["7", "n1", "n2", "h2:1", "one"]])
+def test_a_welcome_of_no_known_shape_breaks_the_protocol(fields):
+    with pytest.raises(FrameError):
+        ClusterView().receive_welcome(fields)

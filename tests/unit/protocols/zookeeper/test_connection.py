@@ -1,0 +1,68 @@
+"""What is unsent on a ZooKeeper connection and what ends it, with a real replica behind it."""
+
+import pytest
+
+from coordsvc.base.vocabulary import codes
+from coordsvc.protocols.zookeeper import numbers
+from coordsvc.state.events import Event
+
+
+def test_a_silent_session_expires_and_its_connection_is_closed(house, guest):
+    keeper = house.guest()
+    for _ in range(12):
+        house.pass_time(1_000)
+        keeper.ask(numbers.PING, xid=-2)
+    assert guest.session not in house.machine.sessions.by_id
+    assert guest.talk.closed
+    assert keeper.session in house.machine.sessions.by_id
+    assert not keeper.talk.is_silent(house.now)
+    assert keeper.talk.is_silent(house.now + 10_001)
+
+
+def test_who_is_only_told_of_events_waits_for_a_slice(house, guest):
+    guest.create("/a")
+    guest.get("/a", watch=True)
+    house.guest().set("/a")
+    assert list(house.hall.told) == [guest.talk]
+    assert guest.talk not in house.hall.dirty
+    guest.send(numbers.PING)
+    assert guest.talk in house.hall.dirty
+    assert [answer.xid for answer in guest.hear()] == [-1, -2]
+
+
+def test_one_that_does_not_read_is_cut_off(house, guest):
+    guest.create("/a")
+    guest.get("/a", watch=True)
+    guest.talk.congested(True)
+    house.guest().set("/a", b"1")
+    assert guest.talk.closed
+    assert not house.replica.watches.paths
+
+
+@pytest.mark.parametrize("call", ["refused", "read_refused", "watch_lost"])
+def test_what_cannot_be_gone_on_with_ends_it(guest, call):
+    getattr(guest.talk, call)(1, codes.OVERLOADED, 5)
+    assert guest.talk.closed
+    guest.talk.notify(1, Event(1, "/a", 1, (), None))
+    guest.talk.serve(object())
+    guest.raw(b"anything")
+    assert guest.frames() == []
+
+
+def test_a_wrong_state_has_its_watchers_look_again(house, guest):
+    guest.create("/a")
+    guest.get("/a", watch=True)
+    guest.exists("/b", watch=True)
+    guest.children("/a", watch=True)
+    house.replica.health.condemn(0)
+    changed, children = numbers.NODE_DATA_CHANGED, numbers.NODE_CHILDREN_CHANGED
+    assert [answer.event for answer in guest.hear()] == [
+        (changed, "/a"), (changed, "/b"), (children, "/a"),
+    ]  # fmt: skip
+    assert guest.talk.closed
+
+
+def test_what_means_nothing_to_it_is_ignored(guest):
+    guest.talk.leader_changed("b", 3)
+    guest.talk.lock_changed(None, 1)
+    assert guest.frames() == []
