@@ -372,7 +372,13 @@ class TreeClient(SessionClient):
         if recursive:
             mode = ops.WATCH_SUBTREE
         stream = WatchStream(
-            self.link, self.chroot, path, mode=mode, stopping=self._stopping, since=since, data=data
+            self.link,
+            self.chroot,
+            path,
+            mode=mode,
+            stopping=self.bodies.stopping,
+            since=since,
+            data=data,
         )
         self._streams.add(stream)
         return stream

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
-from types import CoroutineType
 from typing import Final, NamedTuple
+
+from coordsvc_client.task_groups import GroupWatch, innermost_frame
 
 AGAIN_S: Final = 5.0
 """What a task has to clean up; then it is cancelled again, as `coordctl` kills a command."""
@@ -17,6 +18,7 @@ Python 3.11 (CPython's issue 86296). In a busy loop that can be each time."""
 _WAIT_FOR: Final = asyncio.tasks.wait_for.__code__
 _DROPS_MAX: Final = 10
 """After so many `wait_for` is made to raise `Interrupted`."""
+_WHY: Final = "a lock was lost"
 
 
 class Interrupted(BaseException):
@@ -28,6 +30,17 @@ def without_interrupted(error: BaseException) -> BaseException:
     if isinstance(error, BaseExceptionGroup) and error.subgroup(Interrupted) is not None:
         return error.split(Interrupted)[1] or asyncio.CancelledError()  # as a `TaskGroup` has it
     return asyncio.CancelledError() if isinstance(error, Interrupted) else error
+
+
+def is_only_interruption(error: BaseException | None) -> bool:
+    """Tell whether this is the cancellation by an `Interruption`, and cuts no other one short."""
+    if not isinstance(error, asyncio.CancelledError):
+        return False
+    seen: list[BaseException] = []
+    while error is not None and error not in seen:
+        seen.append(error)
+        error = error.__context__
+    return all(each.args == (_WHY,) for each in seen if isinstance(each, asyncio.CancelledError))
 
 
 class _Waiting(NamedTuple):
@@ -46,17 +59,21 @@ class Interruption:
         self._count = self._drops = 0
         self._timer: asyncio.Handle | None = None
         self._looking: asyncio.Handle | None = None
+        self._groups: GroupWatch | None = None
 
     def begin(self) -> None:
         """Cancel the task, unless this was begun before."""
         if self._timer is None:
             self._insist()
+            self._groups = GroupWatch(self.task, self._cancel)
 
     def end(self) -> None:
         """Leave the task alone from now on."""
         for handle in (self._timer, self._looking):
             if handle is not None:
                 handle.cancel()
+        if self._groups is not None:
+            self._groups.end()
         # Not before: an `asyncio.timeout` would take one that is not counted for its own.
         for _ in range(self._count - 1):
             self.task.uncancel()
@@ -68,7 +85,7 @@ class Interruption:
 
     def _cancel(self) -> None:
         self._count += 1
-        self.task.cancel()
+        self.task.cancel(_WHY)
         if self._looking is not None:
             self._looking.cancel()
         if self.task is asyncio.current_task(self._loop):  # it has yet to wait for something
@@ -104,14 +121,8 @@ def _is_yet_to_begin(awaited: asyncio.Future[object]) -> bool:
 
 def _in_wait_for(task: asyncio.Task[object]) -> _Waiting | None:
     """Return the `wait_for` in which the task waits, if it is one that can drop a cancellation."""
-    if not _WAIT_FOR_DROPS:
+    frame = innermost_frame(task) if _WAIT_FOR_DROPS else None
+    if frame is None or frame.f_code is not _WAIT_FOR:
         return None
-    innermost: object = task.get_coro()
-    while isinstance(innermost, CoroutineType) and isinstance(innermost.cr_await, CoroutineType):
-        innermost = innermost.cr_await
-    if not isinstance(innermost, CoroutineType) or innermost.cr_frame is None:
-        return None
-    if innermost.cr_code is not _WAIT_FOR:
-        return None
-    names = innermost.cr_frame.f_locals  # without a timeout there is no waiter
+    names = frame.f_locals  # without a timeout there is no waiter
     return _Waiting(names["fut"], names["waiter"]) if "waiter" in names else None

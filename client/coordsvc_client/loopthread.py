@@ -3,15 +3,26 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import Generic, TypeVar
+from functools import partial
+from typing import Generic, Protocol, TypeVar
 
 from coordsvc_client.errors import Closed
+from coordsvc_client.inbox import TURNS_MAX
 
 T = TypeVar("T")
+
+
+class _Open(Protocol):
+    """An outcome of whatever type that has not ended."""
+
+    def begin(self) -> None: ...
+
+    def refuse(self) -> None: ...
 
 
 class _Outcome(Generic[T]):
@@ -21,19 +32,33 @@ class _Outcome(Generic[T]):
     then the loop hangs for ever when it has the answer.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, coroutine: Coroutine[object, object, T], among: set[_Open]) -> None:
+        self._coroutine = coroutine
+        self._among = among
         self._task: asyncio.Task[T] | None = None
         self._results: list[T] = []
         self._error: BaseException | None = None
         self._ended = threading.Lock()
         self._ended.acquire()
+        among.add(self)
 
-    def begin(self, coroutine: Coroutine[object, object, T]) -> None:
+    def begin(self) -> None:
         """Run it; to be called in the loop."""
-        self._task = asyncio.create_task(coroutine)
+        self._task = asyncio.create_task(self._coroutine)
         self._task.add_done_callback(self._end)
 
+    def refuse(self) -> None:
+        """End it before it has begun; any thread may, and only the first does."""
+        try:
+            self._among.remove(self)
+        except KeyError:
+            return
+        self._coroutine.close()
+        self._error = Closed("the client has been closed")
+        self._ended.release()
+
     def _end(self, task: asyncio.Task[T]) -> None:
+        self._among.discard(self)
         self._task = None  # to be freed here: that runs code which would swallow an interruption
         self._error = Closed("the client has been closed") if task.cancelled() else task.exception()
         if self._error is None:
@@ -55,13 +80,18 @@ class _Outcome(Generic[T]):
 
 
 class LoopThread:
-    """An event loop in a thread of its own."""
+    """An event loop in a thread of its own.
+
+    Callers share no lock: a signal's handler may run anywhere, and wait for another caller.
+    """
 
     def __init__(self) -> None:
         self.loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
         self._process = os.getpid()
-        self._submitting = threading.RLock()  # garbage may be collected within, and ask too
-        self._stopped = False
+        self._open: set[_Open] = set()
+        self._stopped = self._is_winding_up = False
+        self.last: Callable[[], Coroutine[object, object, object]] | None = None
+        """Is run after `stop`, before what is still under way is cancelled."""
         self._thread = threading.Thread(target=self._run, name="coordsvc-client", daemon=True)
         self._thread.start()
 
@@ -69,10 +99,25 @@ class LoopThread:
         asyncio.set_event_loop(self.loop)
         while not self._run_until_stopped():
             pass
-        left = asyncio.all_tasks(self.loop)  # other threads wait for them
-        for task in left:
-            task.cancel()
-        self.loop.run_until_complete(asyncio.gather(*left, return_exceptions=True))
+        self._is_winding_up = True
+        try:
+            self.loop.run_until_complete(self._wind_up())
+        finally:
+            self.loop.close()
+            for outcome in self._open.copy():  # who comes later sees `_stopped`
+                outcome.refuse()
+
+    async def _wind_up(self) -> None:
+        try:
+            if self.last is not None:
+                await self.last()
+                for _ in range(TURNS_MAX):  # who was told of the end says so itself
+                    await asyncio.sleep(0)
+        finally:
+            left = asyncio.all_tasks() - {asyncio.current_task()}  # other threads wait for them
+            for task in left:
+                task.cancel()
+            await asyncio.gather(*left, return_exceptions=True)
 
     def _run_until_stopped(self) -> bool:
         """Run the loop; False if a callback wanted to exit, which would end just this thread."""
@@ -123,13 +168,20 @@ class LoopThread:
         return outcome.result()
 
     def _hand_over(self, coroutine: Coroutine[object, object, T]) -> _Outcome[T]:
-        outcome: _Outcome[T] = _Outcome()
-        with self._submitting:
-            if self._stopped:
-                coroutine.close()
-                raise Closed("the client has been closed")
-            self.loop.call_soon_threadsafe(outcome.begin, coroutine)
+        outcome = _Outcome(coroutine, self._open)  # before the look at `_stopped`
+        if self._stopped:
+            outcome.refuse()
+        else:
+            self._call_soon(partial(self._begin, outcome))
         return outcome
+
+    def _call_soon(self, callback: Callable[[], None]) -> None:
+        with contextlib.suppress(RuntimeError):  # it was closed meanwhile, and has refused them all
+            self.loop.call_soon_threadsafe(callback)
+
+    def _begin(self, outcome: _Open) -> None:
+        if not self._is_winding_up:
+            outcome.begin()
 
     def take(
         self,
@@ -172,12 +224,10 @@ class LoopThread:
 
     def post(self, coroutine: Coroutine[object, object, object]) -> None:
         """Run a coroutine over there, behind all that was asked before; do not wait for it."""
-        if not self.is_gone:  # there, a lock that was held when it was copied is never free
-            with self._submitting:
-                if not self._stopped:
-                    asyncio.run_coroutine_threadsafe(coroutine, self.loop)
-                    return
-        coroutine.close()
+        if self.is_gone:
+            coroutine.close()
+        else:
+            self._hand_over(coroutine)
 
     def finish(self, coroutine: Coroutine[object, object, object]) -> None:
         """Give something back over there: as `call`, but also where one cannot wait for it.
@@ -192,11 +242,13 @@ class LoopThread:
 
     def stop(self) -> None:
         """End the loop and the thread, and whatever is still under way there."""
-        with self._submitting:
-            self._stopped = True
-        self.loop.call_soon_threadsafe(self.loop.stop)
+        self._stopped = True
+        self._call_soon(self._leave)
         self._thread.join()
-        self.loop.close()
+
+    def _leave(self) -> None:
+        if not self._is_winding_up:
+            self.loop.stop()
 
 
 async def _cancel(coroutine: Coroutine[object, object, object]) -> None:

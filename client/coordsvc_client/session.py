@@ -9,16 +9,17 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from functools import partial
 from typing import Final, TypeAlias
 
+from coordsvc_client.bodies import Bodies
 from coordsvc_client.chroot import Chroot
 from coordsvc_client.endpoints import Address
 from coordsvc_client.errors import BadRequest, Closed, CoordError, Unavailable, error_for
-from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import CONSISTENCIES, Consistency, Guard, Seconds, ms_of
 from coordsvc_client.requests import Done
 from coordsvc_client.standing import State
 from coordsvc_client.stream import WatchStream
+from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
 
 CLOSE_MS: Final = 2_000
@@ -47,9 +48,9 @@ class SessionClient:
         self._streams: weakref.WeakSet[WatchStream] = weakref.WeakSet()
         self._state_queues: set[asyncio.Queue[State | None]] = set()
         self._closed = False
-        self._closer: asyncio.Task[object] | None = None
-        self._stopping: list[Interruption] = []  # not done yet; those of the closer wait for him
-        self._stopped = asyncio.Event()
+        self._closing: asyncio.Task[None] | None = None
+        self.bodies: Bodies = Bodies()
+        """What still runs under locks that are lost; for recipes."""
 
     # The session.
 
@@ -139,7 +140,7 @@ class SessionClient:
         self.on_state(look)
         try:
             look(self.state)
-            async with asyncio.timeout(self._timeout_ms(timeout) / 1000):
+            async with within(self._timeout_ms(timeout) / 1000):
                 await arrived.wait()
         except TimeoutError:
             text = f"no server has let this client in; {self.link.fault or 'none has answered'}"
@@ -151,61 +152,64 @@ class SessionClient:
         """End the session, so that its locks and ephemerals go at once, and the connection.
 
         The bodies of its locks are cancelled, and have two seconds to end before others get them.
+        Whoever calls this meanwhile waits too. A body that calls it is cancelled only afterwards:
+        it gives its lock back as with `release`, whatever tasks it still has.
         """
-        if self._closed:
+        if self._closing is not None and self._closing.done():
             return
-        self._closed = True
-        for stream in list(self._streams):
-            stream.client_closed()
-        for queue in self._state_queues:
-            queue.put_nowait(None)
-        self._closer = asyncio.current_task()
-        self._conversation.claims.lose_session()  # before others can have its locks
+        closer = asyncio.current_task()
+        assert closer is not None, "a coroutine runs in a task"
+        with self.bodies.closing(closer):
+            closing = self._begin_to_close()
+            try:
+                await asyncio.wait([closing])
+            except asyncio.CancelledError:
+                # While a body ends it may be that which cancels its child: then closing goes on.
+                if len(self.bodies.closers) == 1 and not self.bodies.are_awaited:
+                    await self.abort()
+                raise
+        if not closing.cancelled():
+            closing.result()
+
+    async def abort(self) -> None:
+        """Close without waiting for bodies or a server; the session may be left to expire."""
+        closing = self._begin_to_close()
+        closing.cancel()
+        try:
+            await asyncio.wait([closing])
+        finally:
+            await self._disconnect()  # the task may have had no first step
+
+    def _begin_to_close(self) -> asyncio.Task[None]:
+        """Return the task that closes: one of its own, since a caller's may be part of a body."""
+        if self._closing is None:
+            self._closed = True
+            for stream in list(self._streams):
+                stream.client_closed()
+            for queue in self._state_queues:
+                queue.put_nowait(None)
+            self._conversation.claims.lose_session()  # before others can have its locks
+            self._closing = self.loop.create_task(self._close(), name="coordsvc-close")
+        return self._closing
+
+    async def _close(self) -> None:
         try:
             if self.session > 0:
-                await self._bodies_ended()
-                with contextlib.suppress(CoordError):
-                    limit = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)
-                    await self.request(ops.CLOSE, (), timeout=limit / 1000)
+                await self.bodies.wait(CLOSE_MS / 1000)
+                limit_ms = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)
+                over: Answer = self.loop.create_future()
+                self.submit(ops.CLOSE, (), partial(self.link.settle, over), timeout_ms=limit_ms)
+                await over
         finally:
-            try:
-                await self.link.close()
-            finally:
-                self._end()
+            await self._disconnect()
 
-    async def _bodies_ended(self) -> None:
-        """Wait for the tasks that were interrupted; not for long, nor for the one that closes."""
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(CLOSE_MS / 1000):
-                while any(each.task is not self._closer for each in self._stopping):
-                    self._stopped.clear()
-                    await self._stopped.wait()
-
-    def _end(self) -> None:
-        """Tell everybody who still waits for something that the client is closed."""
-        self._conversation.claims.lose_session()
-        self._conversation.requests.fail_all(codes.STOPPING, "the client has been closed")
-        closer, self._closer = self._closer, None
-        for each in self._stopping:
-            if each.task is closer:
-                each.begin()
-
-    def interrupt(self, task: asyncio.Task[object]) -> Interruption:
-        """Cancel a task that relied on the session; if it is closing this client, after that.
-
-        `stopped` is to be called when the task does so no more.
-        """
-        interruption = Interruption(task)
-        self._stopping.append(interruption)
-        if task is not self._closer:
-            interruption.begin()
-        return interruption
-
-    def stopped(self, interruption: Interruption) -> None:
-        """Note that what a task was interrupted for has ended."""
-        interruption.end()
-        self._stopping.remove(interruption)
-        self._stopped.set()
+    async def _disconnect(self) -> None:
+        """Drop the connection; tell everybody who still waits that the client is closed."""
+        try:
+            await self.link.close()
+        finally:
+            self._conversation.claims.lose_session()
+            self._conversation.requests.fail_all(codes.STOPPING, "the client has been closed")
 
     # Requests.
 
@@ -240,7 +244,7 @@ class SessionClient:
             CoordError: the answer is not OK; `path` is what the error is said to be about.
 
         """
-        if self._closed and not (self._closer and op == ops.CLOSE):
+        if self._closed:
             raise Closed("the client has been closed", path=path)
         requests = self._conversation.requests
         if requests.is_full:

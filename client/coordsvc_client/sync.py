@@ -9,20 +9,23 @@
 An event loop runs in a thread of its own, so heartbeats go on while the caller computes or
 sleeps. One thing is different: a thread cannot be cancelled from outside. A lock that is lost
 does not interrupt the body. Ask `held.lost`, call `held.check()` before each step, or pass
-`on_lost=`, which is called in the loop's thread and so can neither call this client nor exit.
+`on_lost=`, which is called in the loop's thread: it can neither call this client nor exit, and
+while it waits, as for a mutex, every call of every thread does. Set a `threading.Event` there.
 Leaving the body of a lost lock raises `LockLost`. The fencing token protects what checks it.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from types import TracebackType
 from typing import Self
 
 from coordsvc_client import api
 from coordsvc_client.acl import Acl
-from coordsvc_client.errors import Timeout
+from coordsvc_client.errors import Closed, Timeout
 from coordsvc_client.loopthread import LoopThread
 from coordsvc_client.model import (
     Consistency,
@@ -64,7 +67,8 @@ class Client:
         self.aio = client
         """The asynchronous client, which lives in the loop's thread."""
         self._thread = thread
-        self._closed = False
+        self._closers: set[int] = set()
+        thread.last = client.abort  # a write on its way is of unknown outcome then, not `Closed`
 
     @property
     def servers(self) -> tuple[str, ...]:
@@ -267,14 +271,25 @@ class Client:
         return self._thread.each(self.aio.members(path))
 
     def close(self) -> None:
-        """End the session, the connection and the thread."""
-        if not self._closed and not self._thread.is_gone:  # the session is the parent's
-            self._thread.refuse_hangs()
-            self._closed = True
-            try:
-                self._thread.call(self.aio.close())
-            finally:
-                self._thread.stop()
+        """End the session, the connection and the thread.
+
+        Other threads hear that their locks are lost, and have two seconds to leave them before
+        others get them.
+        """
+        closer = threading.get_ident()
+        if closer in self._closers or self._thread.is_gone:  # the session is the parent's
+            return
+        self._thread.refuse_hangs()
+        self._closers.add(closer)  # a signal's handler that comes between must not wait for it
+        try:
+            with contextlib.suppress(Closed):  # by another thread
+                self._thread.call(self._close(closer))
+        finally:
+            self._thread.stop()
+
+    async def _close(self, closer: int) -> None:
+        with self.aio.bodies.closing(closer):
+            await self.aio.close()
 
     def __enter__(self) -> Self:
         """Return the client itself."""

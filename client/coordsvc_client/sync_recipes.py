@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
 from types import TracebackType
-from typing import Self
+from typing import NamedTuple, Self
 
 from coordsvc_client import api
 from coordsvc_client.errors import Closed, LockLost
@@ -58,10 +60,25 @@ class Held:
         self._thread.post(self._held.release())
 
 
+class _Body(NamedTuple):
+    """One that is inside a lock: where it entered, and what it has."""
+
+    caller: object
+    thread: int
+    held: Held
+
+
+def _caller() -> object:
+    """Return what stands for the call in which a `with` is, in whatever thread that goes on."""
+    frame = sys._getframe(2)  # noqa: SLF001 - documented; a `with` tells its end nothing else
+    return id(frame), frame.f_code  # to keep the frame would keep all that it has
+
+
 class Lock:
     """`with client.lock(path) as held:`; the body starts only with the lock.
 
     Several threads may enter one object, as with those of `threading`: each waits for itself.
+    What is entered without `with` and left in another thread needs an object of its own.
     """
 
     def __init__(
@@ -73,12 +90,14 @@ class Lock:
         self._thread = thread
         self._acquire = acquire
         self._on_lost = on_lost
-        self._bodies: list[tuple[int, Held]] = []  # who is inside, by thread
+        self._bodies: list[_Body] = []
 
     def __enter__(self) -> Held:
         """Wait for the lock."""
-        held = Held(self._thread, self._thread.take(self._enter, locks.Held.release))
-        self._bodies.append((threading.get_ident(), held))
+        caller, thread = _caller(), threading.get_ident()
+        had = self._thread.take(partial(self._enter, thread), locks.Held.release)
+        held = Held(self._thread, had)
+        self._bodies.append(_Body(caller, thread, held))
         return held
 
     def __exit__(
@@ -88,7 +107,7 @@ class Lock:
         traceback: TracebackType | None,
     ) -> None:
         """Give the lock back, or tell that it was lost."""
-        held = self._leave()
+        held = self._leave(_caller())
         try:
             lost = held.lost and not held.released
             with contextlib.suppress(Closed):  # then the end of the session has given it back
@@ -99,16 +118,16 @@ class Lock:
         if lost and exc is None:
             raise LockLost("it was lost during the body", path=held.path, token=held.token)
 
-    def _leave(self) -> Held:
-        """Return what the body had that ends: this thread's, unless it was entered in another."""
-        mine = [body for body in self._bodies if body[0] == threading.get_ident()]
-        body = (mine or self._bodies)[-1]
+    def _leave(self, caller: object) -> Held:
+        """Return what the body had that ends: that of this `with`, or else of this thread."""
+        bodies, thread = self._bodies[::-1], threading.get_ident()
+        body = max(bodies, key=lambda body: (body.caller == caller, body.thread == thread))
         self._bodies.remove(body)
-        return body[1]
+        return body.held
 
-    async def _enter(self) -> locks.Held:
+    async def _enter(self, thread: int) -> locks.Held:
         held = await self._acquire()
-        held.has_body = True
+        held.run_in(thread)
         if self._on_lost is not None:
             held.on_lost(self._on_lost)
         return held

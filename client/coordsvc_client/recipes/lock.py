@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from types import TracebackType
 from typing import Final
@@ -21,16 +22,28 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
-from coordsvc_client.interruption import Interruption, without_interrupted
+from coordsvc_client.interruption import Interruption, is_only_interruption, without_interrupted
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
+from coordsvc_client.task_groups import ARE_CARELESS, is_cancellation_pending
+from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
 
 LostListener = Callable[[], None]
 
-_LOST: Final[WeakKeyDictionary[asyncio.Task[object], int]] = WeakKeyDictionary()
-"""How many locks a task has lost and not left yet, whichever clients they are of."""
+
+@dataclass(slots=True)
+class _Losses:
+    """Of one task."""
+
+    cancelling: int
+    """What `Task.cancelling` said before the first of them; 0 if one was yet to be raised."""
+    count: int = 0
+
+
+_LOST: Final[WeakKeyDictionary[asyncio.Task[object], _Losses]] = WeakKeyDictionary()
+"""The locks that a task has lost and not left yet, whichever clients they are of."""
 
 
 class Held:
@@ -88,6 +101,11 @@ class Held:
         else:
             self._at_end.append(listener)
 
+    def run_in(self, thread: int) -> None:
+        """Note that its body runs in this thread, where it cannot be cancelled, until `release`."""
+        self.has_body = True
+        self.on_lost(partial(self._client.bodies.runs_on, self, thread))
+
     async def release(self) -> None:
         """Give the lock back. Cancelled or not, the server will hear of it.
 
@@ -95,6 +113,7 @@ class Held:
         """
         client, link = self._client, self._client.link
         if self._claim.state is not ClaimState.HELD:
+            client.bodies.ended(self)
             link.conversation.claims.abandon(self._claim)
             link.poke()
             return
@@ -153,7 +172,7 @@ async def acquire(
     # Also whether it is free at once somebody has to say.
     limit = (wait_ms or client.timeout_ms) / 1000
     try:
-        async with asyncio.timeout(limit):
+        async with within(limit):
             return await claiming
     except TimeoutError as error:
         if isinstance(error, CoordError):
@@ -279,7 +298,7 @@ class Lock:
         assert task is not None
         await held.release()  # after which nothing interrupts any more
         if self._interruption is not None:
-            self._client.stopped(self._interruption)
+            self._client.bodies.stopped(self._interruption)
             await self._end_interruption(held, task, exc)
         elif exc is None and not held.released:
             raise LockLost("it was lost before the body ended", path=self.path, token=held.token)
@@ -288,14 +307,18 @@ class Lock:
         self, held: Held, task: asyncio.Task[object], exc: BaseException | None
     ) -> None:
         """Make `LockLost` of the cancellation that was ours."""
-        _LOST[task] -= 1
+        losses = _LOST[task]
+        losses.count -= 1
         pending = await self._pending_cancellation()
-        others = task.uncancel() > self._cancelling
+        before = self._cancelling
+        if ARE_CARELESS and is_only_interruption(exc or pending):
+            before = max(before, losses.cancelling)  # a group in the body may have left its count
+        others = task.uncancel() > before
         if others and isinstance(exc, asyncio.CancelledError):
             return  # somebody outside cancels as well, and comes first
         if others and pending is not None:
             raise pending
-        if others and _LOST[task]:
+        if others and losses.count:
             task.cancel()  # the one that the body kept to itself stood for a lock around this too
             task.uncancel()
         exc = exc or pending
@@ -311,8 +334,11 @@ class Lock:
                 f"the lock {self.path} is lost and nothing can be cancelled: the task that entered "
                 "it has ended. Enter a lock in the task of its body; bound the wait by `wait=`"
             )
-        _LOST[self._task] = _LOST.get(self._task, 0) + 1
-        self._interruption = self._client.interrupt(self._task)
+        task = self._task
+        if task not in _LOST or not _LOST[task].count:
+            _LOST[task] = _Losses(0 if is_cancellation_pending(task) else task.cancelling())
+        _LOST[task].count += 1
+        self._interruption = self._client.bodies.interrupt(task)
 
     async def _pending_cancellation(self) -> BaseException | None:
         """Take the cancellation that has not reached the body any more."""

@@ -27,6 +27,7 @@ from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
 from coordsvc_client.recipes.parting import leave, take_back_own, taken_back
 from coordsvc_client.standing import State
+from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
 
 PAUSE_S = 0.5
@@ -103,7 +104,7 @@ class Membership:
         return self._last_name
 
     async def set(self, data: MemberData) -> None:
-        """Announce something else. What is too large leaves the member as it was."""
+        """Announce something else. What is too large, also for a quota, leaves it as it was."""
         self._data = wanted = encode_member(data)
         node = self._node
         if node is None or node.owner != self._client.session:
@@ -112,7 +113,7 @@ class Membership:
             await _set_own(self._client, node, wanted)
         except NoNode:
             pass
-        except TooLarge:
+        except (QuotaExceeded, TooLarge):
             self._give_up(wanted)
             raise
         except CoordError:
@@ -232,12 +233,12 @@ class Membership:
         """
         client = self._client
         patience_ms = client.link.conversation.lease.timeout_ms * PATIENCE_TENTHS // 10
-        until = asyncio.get_running_loop().time() + patience_ms / 1000
+        until = client.loop.time() + patience_ms / 1000
         async with client.watch(path, data=False) as events:
             holder = present = await client.exists(path)
             while _may_go(holder, present, client.session):
                 try:
-                    async with asyncio.timeout_at(until):
+                    async with within(until - client.loop.time()):
                         await anext(events)
                 except TimeoutError:
                     break
@@ -245,20 +246,24 @@ class Membership:
         if present is not None:
             raise NodeExists("this name has a member that is alive", path=path)
 
+    @property
+    def _is_announced(self) -> bool:
+        return self._node is not None and self._node.owner == self._client.session
+
     async def _keep(self) -> None:
         told: type[CoordError] | None = None
         while True:
             await self._session_changed.wait()
             self._session_changed.clear()
             try:
-                if self._node is None or self._node.owner != self._client.session:
+                if not self._is_announced:
                     await self._announce()
                 elif self._data is not self._accepted:  # an outage came between the two
                     await self.set(self._data)
             except CoordError as error:
                 if isinstance(error, REFUSALS) and type(error) is not told:
                     told = type(error)
-                    _report(error)
+                    _report(error, is_back=self._is_announced)
                 await asyncio.sleep(PAUSE_S)
                 self._session_changed.set()
             else:
@@ -282,9 +287,10 @@ async def _set_own(client: TreeClient, node: Node, data: bytes) -> None:
         raise error_for(code, text, path=node.path)
 
 
-def _report(error: CoordError) -> None:
+def _report(error: CoordError, *, is_back: bool) -> None:
     """Tell of a refusal that no caller has heard."""
-    what = "keeps its earlier data" if isinstance(error, TooLarge) else "cannot come back yet"
+    keeps = is_back or isinstance(error, TooLarge)
+    what = "keeps its earlier data" if keeps else "cannot come back yet"
     asyncio.get_running_loop().call_exception_handler(
         {"message": f"a member {what}", "exception": error}
     )

@@ -11,10 +11,11 @@ from coordsvc_client.client import TreeClient
 from coordsvc_client.model import Fence, Node
 from coordsvc_client.requests import ignore
 from coordsvc_client.silence import NEVER
+from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
 
-_under_way: Final = WeakKeyDictionary[TreeClient, dict[asyncio.Event, str]]()
-"""What `take_back_own` has not finished, with its path."""
+_under_way: Final = WeakKeyDictionary[TreeClient, dict[str, list[asyncio.Event]]]()
+"""What `take_back_own` has not finished, by its path."""
 
 
 def take_back(client: TreeClient, path: str, *, guard: Fence) -> None:
@@ -52,7 +53,9 @@ def take_back_own(client: TreeClient, node: Node) -> asyncio.Event:
     delete: tuple[object, ...] = (path, -1, False, [])
 
     def finish(_code: int, _revision: int, _value: object) -> None:
-        del under_way[done]
+        under_way[node.path].remove(done)
+        if not under_way[node.path]:
+            del under_way[node.path]
         done.set()
 
     def answered(code: int, revision: int, value: object) -> None:
@@ -63,13 +66,13 @@ def take_back_own(client: TreeClient, node: Node) -> asyncio.Event:
 
     check = [ops.CHECK_CZXID, path, node.czxid]
     client.submit(ops.TXN, ([check], [[ops.DELETE, *delete]], []), answered, timeout_ms=NEVER)
-    under_way[done] = node.path
+    under_way.setdefault(node.path, []).append(done)
     return done
 
 
 async def taken_back(client: TreeClient, path: str) -> None:
     """Return when `take_back_own` will delete nothing at `path` any more."""
-    for done in [done for done, at in _under_way.get(client, {}).items() if at == path]:
+    for done in list(_under_way.get(client, {}).get(path, ())):
         await done.wait()
 
 
@@ -77,5 +80,5 @@ async def leave(client: TreeClient, node: Node) -> None:
     """Delete a node as `take_back_own` does; wait for that, but no longer than for any call."""
     gone = take_back_own(client, node)
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(client.timeout_ms / 1000):
+        async with within(client.timeout_ms / 1000):
             await gone.wait()

@@ -32,6 +32,7 @@ from coordsvc.protocols.native.reads import (
     Read,
     Watch,
     answer,
+    is_short,
     read_request,
     weight_of,
 )
@@ -302,7 +303,7 @@ class NativeConversation(Connection):
 
     def _answer(self, read: Read) -> None:
         is_behind = self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX
-        if is_behind and read.op != ops.PING:  # which is small, and proves a lease
+        if is_behind and not is_short(self._replica.machine, read):
             self.refused(read.serial, codes.OVERLOADED, "too much is waiting to be sent")
         elif read.op in listings.LISTINGS:
             self._list(read)

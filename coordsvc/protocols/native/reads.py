@@ -133,6 +133,8 @@ _SHAPES: Final[dict[int, tuple[tuple[type, ...], ...]]] = {
     ops.GET_ACL: (_TEXT,),
 }
 assert _SHAPES.keys() == ops.READS
+_SHORT: Final = frozenset({ops.PING, ops.LOCK_STATE, ops.TOKEN_GET, ops.STAT})
+SHORT_DATA_BYTES: Final = 128
 
 
 def answer(  # noqa: PLR0911 - one for each question
@@ -175,6 +177,19 @@ def answer(  # noqa: PLR0911 - one for each question
             return queries.sessions(machine, limit, after_session)
         case _:
             raise AssertionError(f"{read} was let through")
+
+
+def is_short(machine: StateMachine, read: Read) -> bool:
+    """Tell whether the answer is about as short as a refusal, which would so spare nothing.
+
+    Among these is what proves a lease, and what tells of a grant that fell between two connections.
+    """
+    if read.op != ops.GET:
+        return read.op in _SHORT
+    (path,) = read.arguments
+    assert isinstance(path, str)
+    node = machine.tree.nodes.get(path)
+    return node is None or len(node.data or b"") <= SHORT_DATA_BYTES
 
 
 def weight_of(value: Value) -> int:

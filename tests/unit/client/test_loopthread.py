@@ -39,8 +39,7 @@ def test_the_child_of_a_fork_is_told_that_the_client_stayed_behind(server):
         child = multiprocessing.get_context("fork").Process(
             target=use_what_was_left_behind, args=(c,)
         )
-        with c._thread._submitting:  # as if another thread were asking something just now
-            child.start()
+        child.start()
         child.join(10)
         child.kill()
         assert child.exitcode == 0
@@ -94,7 +93,11 @@ def work():
         yield 1
 left = work(); next(left)
 """,
-    "garbage that a call comes upon": f"{GARBAGE}with client._thread._submitting: gc.collect()",
+    "garbage that a call comes upon": f"""{GARBAGE}
+hand_over = client._thread.loop.call_soon_threadsafe
+client._thread.loop.call_soon_threadsafe = lambda *call: (gc.collect(), hand_over(*call))
+client.exists("/")
+""",
     "garbage that the client's thread comes upon": f"""{GARBAGE}
 client._thread.loop.call_soon_threadsafe(gc.collect)
 client.exists("/")
@@ -196,3 +199,45 @@ def test_so_does_one_while_its_answer_is_waited_for(monkeypatch):
     thread.call(asyncio.sleep(0.01))
     assert waiting.cr_frame is None
     thread.stop()
+
+
+SIGNALLED = """
+import asyncio, sys, threading
+from coordsvc_client import Closed
+from coordsvc_client.loopthread import LoopThread
+
+def wait_for_another_caller():
+    other = threading.Thread(target=thread.call, args=(asyncio.sleep(0),), daemon=True)
+    other.start()
+    other.join()
+
+def stop():
+    thread.stop()
+
+def signal(_frame, event, _argument):
+    global left
+    left -= event in ("call", "c_return")
+    if left == 0:
+        sys.setprofile(None)
+        globals()[sys.argv[1]]()
+
+for point in range(1, 1_000):
+    thread, left, waiting = LoopThread(), point, asyncio.sleep(0)
+    sys.setprofile(signal)
+    try:
+        thread.call(waiting)
+    except Closed:
+        assert sys.argv[1] == "stop"
+    sys.setprofile(None)
+    thread.stop()
+    if left > 0:
+        break
+assert point > 10
+"""
+
+
+@pytest.mark.parametrize("handler", ["wait_for_another_caller", "stop"])
+def test_a_signal_s_handler_at_any_point_of_a_call_hangs_nobody(handler):
+    command = [sys.executable, "-c", SIGNALLED, handler]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+    assert (done.returncode, done.stderr) == (0, "")

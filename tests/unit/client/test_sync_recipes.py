@@ -1,12 +1,13 @@
 import asyncio
 import contextlib
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 
 import pytest
 
-from coordsvc_client import LockLost, LockNotAcquired, sync
+from coordsvc_client import LockLost, LockNotAcquired, OutcomeUnknown, session, sync
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import SESSION, STAT
 
@@ -205,3 +206,66 @@ def test_a_member_that_was_interrupted_may_try_again_before_that_has_had_its_eff
 
     with sync.connect(server.endpoint) as c:
         assert c._thread.call(twice(c.join("/g"))) == "me"
+
+
+def test_closing_waits_for_the_body_in_another_thread(server):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
+    inside, lost = threading.Event(), threading.Event()
+
+    def work():
+        with pytest.raises(LockLost), c.lock("/l", on_lost=lost.set):
+            inside.set()
+            assert lost.wait(10)
+            time.sleep(0.1)  # the step that it had begun
+            assert server.asked(ops.CLOSE) == []
+
+    with ThreadPoolExecutor(2) as pool, sync.connect(server.endpoint) as c:
+        working = pool.submit(work)
+        assert inside.wait(10)
+        pool.submit(c.close)
+        assert lost.wait(10)
+        c.close()
+        assert server.asked(ops.CLOSE) == [[]], "who closes second waits as well"
+        working.result(timeout=10)
+
+
+def test_but_not_for_that_of_the_thread_that_closes(server, monkeypatch):
+    server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
+    monkeypatch.setattr(session, "CLOSE_MS", 1_000_000)
+    with sync.connect(server.endpoint) as c, pytest.raises(LockLost), c.lock("/l"):
+        c.close()
+    assert server.asked(ops.CLOSE) == [[]]
+
+
+def test_a_body_that_goes_on_in_another_thread_gives_back_what_it_had_itself(server):
+    answers = iter([(codes.OK, [ops.HELD, 9, 9, 0]), (codes.OK, [ops.HELD, 10, 10, 0])])
+    server.answers[ops.ACQUIRE] = lambda _: next(answers)
+    server.answers[ops.RELEASE] = (codes.OK, True)
+
+    def steps():
+        with lock as held:
+            yield held
+
+    with sync.connect(server.endpoint) as c, ThreadPoolExecutor(1) as pool:
+        lock, first, second = c.lock("/l", shared=True), steps(), steps()
+        pool.submit(next, first).result(timeout=10)
+        held = next(second)
+        first.close()
+        held.check()
+        assert server.asked(ops.RELEASE) == [["/l", 9]]
+        second.close()
+
+
+def test_a_write_on_its_way_is_of_unknown_outcome_also_if_closing_is_interrupted(server):
+    async def interrupted(_closer):
+        raise KeyError
+
+    with ThreadPoolExecutor(1) as pool:
+        c = sync.connect(server.endpoint)
+        server.silent, c._close = True, interrupted
+        writing = pool.submit(c.put, "/a", b"")
+        while not server.asked(ops.PUT):
+            time.sleep(0.001)
+        with pytest.raises(KeyError):
+            c.close()
+        assert isinstance(writing.exception(timeout=10), OutcomeUnknown)

@@ -222,3 +222,24 @@ async def test_the_value_of_one_term_is_not_shown_with_the_token_of_the_next(mon
 
         monkeypatch.setattr(b, "lock_info", after_another_election)
         assert await b.election("/e").leader() is None
+
+
+@virtual
+async def test_nor_does_one_stay_announced_whose_lock_was_broken_before_it_heard_of_that():
+    cluster = FakeCluster()
+
+    def break_before_the_answer(pipe, request):
+        if request[0] != ops.CREATE or "/e/leader" not in request:
+            return False
+        answer = cluster.mutate(pipe.session, request)
+        cluster.do_break(0, "/e", "")
+        asyncio.get_running_loop().call_later(1, pipe.send, answer)
+        return True
+
+    async with await cluster.connect() as c:
+        cluster.intercept = break_before_the_answer
+        with pytest.raises(LockLost):
+            await c.election("/e", value=b"A").campaign().__aenter__()
+        assert "/e/leader" in cluster.tree
+        await asyncio.sleep(2)
+        assert "/e/leader" not in cluster.tree

@@ -145,3 +145,32 @@ async def test_a_lock_lost_at_the_end_of_its_body_lets_nothing_run_behind_it():
                 await c.close()
             pytest.fail("both locks are lost")
     await asyncio.sleep(0)
+
+
+@virtual
+async def test_the_session_ends_although_it_was_a_child_of_a_body_that_closed():
+    cluster = FakeCluster()
+    c = await cluster.connect()
+    with pytest.raises(LockLost):
+        async with c.lock("/l"), asyncio.TaskGroup() as tasks:
+            tasks.create_task(c.close())
+    await asyncio.sleep(0.1)
+    assert cluster.sessions == {}
+    assert cluster.pipes == []
+
+
+@pytest.mark.parametrize("first_gives_up", [False, True])
+@virtual
+async def test_who_closes_second_returns_when_the_session_has_ended(first_gives_up):
+    cluster, room = FakeCluster(), Room()
+    c = await cluster.connect()
+    working = asyncio.create_task(room.work(c))
+    await asyncio.sleep(1)
+    first = asyncio.create_task(c.close())
+    await asyncio.sleep(0.1)
+    if first_gives_up:
+        first.cancel()
+    await c.close()
+    assert (room.inside, cluster.sessions) == ([], {})
+    assert isinstance(working.exception(), LockLost)
+    await asyncio.wait([first])

@@ -2,12 +2,19 @@
 
 import asyncio
 import contextlib
+import sys
 
 import pytest
 
 from coordsvc_client import LockLost
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
+
+
+async def wait_for_what_is(there):
+    await asyncio.wait_for(there, 5)
+    if sys.version_info >= (3, 12):  # where that gives the loop no turn
+        await asyncio.sleep(0)
 
 
 @pytest.mark.parametrize("turns", range(6))
@@ -74,7 +81,7 @@ async def test_nor_one_whose_results_are_always_there(within):
                         cluster.do_break(other.session, "/l", "")
                         while unlocked < 100:
                             with contextlib.suppress(Exception):
-                                await asyncio.wait_for(there, 5)
+                                await wait_for_what_is(there)
                             unlocked += held.lost
                 pytest.fail("it has run on")
         assert unlocked <= 10
@@ -100,7 +107,7 @@ async def test_what_a_task_group_raises_meanwhile_is_an_ordinary_exception():
                 await asyncio.sleep(0)
                 cluster.do_break(other.session, "/l", "")
                 for _ in range(100):
-                    await asyncio.wait_for(there, 5)
+                    await wait_for_what_is(there)
                 await asyncio.sleep(1)
         assert [type(each) for each in caught.value.exceptions] == [ValueError]
         assert "/l" in caught.value.__notes__[0]

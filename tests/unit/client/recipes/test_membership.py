@@ -329,6 +329,19 @@ async def test_nor_does_it_when_it_was_set_before_the_member_was_announced():
 
 
 @virtual
+async def test_nor_does_what_a_quota_has_refused():
+    cluster = FakeCluster()
+    cluster.do_set = lambda *_request: (codes.QUOTA_EXCEEDED, "")
+    async with await cluster.connect() as c, c.join("/web", b"fits", name="me") as me:
+        with pytest.raises(QuotaExceeded):
+            await me.set(b"too much")
+        cluster.expire(c.session)
+        cluster.drop()
+        await asyncio.sleep(5)
+        assert cluster.tree["/web/me"][0] == b"fits"
+
+
+@virtual
 async def test_who_comes_again_and_is_refused_leaves_alone_who_has_the_name_now():
     cluster = FakeCluster()
     async with await cluster.connect() as a, await cluster.connect() as b:

@@ -6,6 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coordsvc.base import limits
+from coordsvc.protocols.native.reads import SHORT_DATA_BYTES
 from coordsvc.replica.codec import command_prefix
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
@@ -140,12 +141,26 @@ def test_a_serial_is_not_used_twice_at_a_time(guest):
 
 
 def test_reads_that_waited_are_not_answered_into_a_connection_that_takes_nothing(guest):
-    read, ping = guest.read(ops.GET, "/"), guest.read(ops.PING)
+    guest.put("/a", bytes(SHORT_DATA_BYTES + 1))
+    guest.hear()
+    read, ping = guest.read(ops.GET, "/a"), guest.read(ops.PING)
     guest.talk.congested(True)
     assert dict(each[:2] for each in guest.hear()) == {read: codes.OVERLOADED, ping: codes.OK}
     guest.talk.congested(False)
-    guest.read(ops.GET, "/")
+    guest.read(ops.GET, "/a")
     assert guest.hear()[0][1] == codes.OK
+
+
+def test_but_for_those_whose_answers_are_as_short_as_a_refusal(guest):
+    guest.put("/a", bytes(SHORT_DATA_BYTES))
+    guest.hear()
+    guest.talk.congested(True)
+    for question in ((ops.GET, "/a"), (ops.STAT, "/a"), (ops.LOCK_STATE, "/a", 1)):
+        guest.read(*question)
+    guest.read(ops.GET, "/none")
+    guest.read(ops.TOKEN_GET, "/a", 1)
+    told = [each[1] for each in guest.hear()]
+    assert told == [codes.OK] * 3 + [codes.NO_NODE, codes.STALE_TOKEN]
 
 
 def test_too_many_requests_at_a_time_are_refused(guest, monkeypatch):

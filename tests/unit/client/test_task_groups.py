@@ -1,0 +1,123 @@
+"""Locks whose bodies have task groups in which something fails."""
+
+import asyncio
+import contextlib
+
+import pytest
+
+from coordsvc_client import LockLost, LockNotAcquired
+from tests.unit.client.fakecluster import FakeCluster
+from tests.unit.client.virtual_loop import virtual
+
+
+async def fail_at_last():
+    try:
+        await asyncio.sleep(1)
+    finally:
+        raise ValueError
+
+
+async def outlive_a_failure():
+    with contextlib.suppress(ExceptionGroup):
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(fail_at_last())
+
+
+@pytest.mark.parametrize("where", ["at its end", "within", "cleaning up", "in another group"])
+@virtual
+async def test_a_child_that_fails_does_not_keep_the_loss_from_the_body(where):
+    cluster, unlocked = FakeCluster(), 0
+
+    async def do_a_round():
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(fail_at_last())
+            if where == "in another group":
+                async with asyncio.TaskGroup() as inner:
+                    inner.create_task(fail_at_last())
+            elif where != "at its end":
+                try:
+                    await asyncio.sleep(1)
+                finally:
+                    if where == "cleaning up":
+                        await asyncio.sleep(0)
+                        await asyncio.sleep(0.1)
+
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost):
+            async with c.lock("/l") as held:
+                c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
+                while True:
+                    with contextlib.suppress(ExceptionGroup):
+                        await do_a_round()
+                    await asyncio.sleep(0.01)
+                    unlocked += held.lost
+        assert unlocked == 0
+        await asyncio.sleep(60)  # no cancellation is left over
+
+
+@virtual
+async def test_a_group_in_which_nothing_fails_leaves_the_body_its_time_to_clean_up():
+    cluster, cleaned = FakeCluster(), []
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost):
+            async with c.lock("/l"):
+                c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
+                try:
+                    async with asyncio.TaskGroup() as tasks:
+                        tasks.create_task(asyncio.sleep(1))
+                finally:
+                    cleaned.append(await asyncio.sleep(4, "all"))
+    assert cleaned == ["all"]
+
+
+@virtual
+async def test_a_failure_that_the_body_has_dealt_with_does_not_hide_the_loss():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost) as caught:
+            async with c.lock("/outer"), c.lock("/inner"):
+                await outlive_a_failure()
+                cluster.expire(c.session)
+                cluster.drop()
+                await asyncio.sleep(1_000)
+        assert caught.value.path == "/outer"
+
+
+@pytest.mark.parametrize("outside", ["cleaning up", "on its way", "not yet raised", "later"])
+@virtual
+async def test_a_cancellation_from_outside_comes_first_all_the_same(outside):
+    cluster = FakeCluster()
+    c = await cluster.connect()
+    awaited = c.loop.create_future()
+
+    async def work():
+        async with c.lock("/l"):
+            await outlive_a_failure()
+            try:
+                await awaited
+            finally:
+                if outside in ("cleaning up", "later"):
+                    await asyncio.sleep(1)
+
+    working = asyncio.ensure_future(work())
+    await asyncio.sleep(2)
+    if outside == "not yet raised":
+        awaited.set_result(None)
+    if outside != "later":
+        working.cancel()
+    if outside == "cleaning up":
+        await asyncio.sleep(0.5)
+    if outside == "later":
+        c.loop.call_later(0.5, working.cancel)
+    await c.close()
+    await asyncio.wait([working])
+    assert working.cancelled()
+
+
+@virtual
+async def test_after_a_failure_a_lock_is_waited_for_as_before():
+    cluster = FakeCluster()
+    async with await cluster.connect() as a, await cluster.connect() as b, a.lock("/l"):
+        await outlive_a_failure()
+        with pytest.raises(LockNotAcquired):
+            await b.lock("/l", wait=1).__aenter__()
