@@ -190,6 +190,8 @@ def mute():
 
         threading.Thread(target=die, daemon=True).start()
         yield server.getsockname()[1]
+        with contextlib.suppress(OSError):
+            server.shutdown(socket.SHUT_RDWR)  # to close it would not end the `accept`
 
 
 @pytest.mark.parametrize("method", ["POST", "DELETE"])

@@ -2,11 +2,15 @@
 
 import asyncio
 import contextlib
+import sys
 
 import pytest
 
 from coordsvc_client.interruption import AGAIN_S, Interruption
 from tests.unit.client.virtual_loop import virtual
+
+FEWEST = int(sys.version_info >= (3, 12))
+"""Steps with which `wait_for` gives the loop a turn: since 3.12 it makes no task of its own."""
 
 
 async def steps(count):
@@ -31,7 +35,7 @@ async def test_a_loop_of_wait_for_ends_at_once_and_cleans_up(work, timeout, leng
         try:
             for _ in range(100):
                 await asyncio.wait_for(work(length), timeout)
-                await steps(timeout is None)
+                await steps(timeout is None or FEWEST)
                 done.append(1)
         finally:
             await asyncio.wait_for(asyncio.sleep(AGAIN_S / 2), 10)
@@ -78,7 +82,7 @@ async def test_nothing_comes_behind_the_end(moment):
     async def body():
         with contextlib.suppress(asyncio.CancelledError):
             while not asyncio.current_task().cancelling():
-                await asyncio.wait_for(steps(0), 10)
+                await asyncio.wait_for(steps(FEWEST), 10)
         interruption.end()
         await asyncio.sleep(1_000)
 
@@ -122,7 +126,7 @@ async def test_so_has_a_task_that_is_waited_for_behind_a_dropped_cancellation(mo
     async def body():
         try:
             while not task.cancelling():
-                await asyncio.wait_for(steps(0), 10)
+                await asyncio.wait_for(steps(FEWEST), 10)
         except asyncio.CancelledError:  # where `wait_for` drops none
             worker.cancel()
         await asyncio.wait_for(worker, 100)
@@ -141,7 +145,7 @@ async def test_a_task_may_interrupt_itself():
     async def body():
         Interruption(asyncio.current_task()).begin()
         for _ in range(100):
-            await asyncio.wait_for(steps(0), 10)
+            await asyncio.wait_for(steps(FEWEST), 10)
             done.append(1)
 
     await asyncio.wait([asyncio.create_task(body())])
