@@ -32,15 +32,9 @@ def without_interrupted(error: BaseException) -> BaseException:
     return asyncio.CancelledError() if isinstance(error, Interrupted) else error
 
 
-def is_only_interruption(error: BaseException | None) -> bool:
-    """Tell whether this is the cancellation by an `Interruption`, and cuts no other one short."""
-    if not isinstance(error, asyncio.CancelledError):
-        return False
-    seen: list[BaseException] = []
-    while error is not None and error not in seen:
-        seen.append(error)
-        error = error.__context__
-    return all(each.args == (_WHY,) for each in seen if isinstance(each, asyncio.CancelledError))
+def is_interruption(error: BaseException | None) -> bool:
+    """Tell whether this is a cancellation by an `Interruption`; it may stand for others too."""
+    return isinstance(error, asyncio.CancelledError) and error.args == (_WHY,)
 
 
 class _Waiting(NamedTuple):

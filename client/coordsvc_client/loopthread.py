@@ -99,7 +99,7 @@ class LoopThread:
         asyncio.set_event_loop(self.loop)
         while not self._run_until_stopped():
             pass
-        self._is_winding_up = True
+        self._is_winding_up = True  # also if a callback that wanted to exit was the last
         try:
             self.loop.run_until_complete(self._wind_up())
         finally:
@@ -247,7 +247,8 @@ class LoopThread:
         self._thread.join()
 
     def _leave(self) -> None:
-        if not self._is_winding_up:
+        if not self._is_winding_up:  # with uvloop a second `stop` would end the winding up
+            self._is_winding_up = True
             self.loop.stop()
 
 

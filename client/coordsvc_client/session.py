@@ -168,7 +168,9 @@ class SessionClient:
                 if len(self.bodies.closers) == 1 and not self.bodies.are_awaited:
                     await self.abort()
                 raise
-        if not closing.cancelled():
+        if closing.cancelled():
+            await self._disconnect()  # as in `abort`
+        else:
             closing.result()
 
     async def abort(self) -> None:
@@ -184,16 +186,17 @@ class SessionClient:
         """Return the task that closes: one of its own, since a caller's may be part of a body."""
         if self._closing is None:
             self._closed = True
+            self._closing = self.loop.create_task(self._close(), name="coordsvc-close")
             for stream in list(self._streams):
                 stream.client_closed()
             for queue in self._state_queues:
                 queue.put_nowait(None)
             self._conversation.claims.lose_session()  # before others can have its locks
-            self._closing = self.loop.create_task(self._close(), name="coordsvc-close")
         return self._closing
 
     async def _close(self) -> None:
         try:
+            await asyncio.sleep(0)  # an eager task begins before the bodies have been told
             if self.session > 0:
                 await self.bodies.wait(CLOSE_MS / 1000)
                 limit_ms = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from functools import partial
 from types import TracebackType
-from typing import NamedTuple, Self
+from typing import Final, NamedTuple, Self
 
 from coordsvc_client import api
 from coordsvc_client.errors import Closed, LockLost
@@ -21,6 +22,8 @@ from coordsvc_client.recipes import election as elections
 from coordsvc_client.recipes import lock as locks
 from coordsvc_client.recipes.election import Leader
 from coordsvc_client.recipes.membership import MemberData, Membership
+
+_RESUMABLE: Final = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 
 
 class Held:
@@ -63,15 +66,18 @@ class Held:
 class _Body(NamedTuple):
     """One that is inside a lock: where it entered, and what it has."""
 
-    caller: object
+    caller: int
     thread: int
     held: Held
 
 
-def _caller() -> object:
-    """Return what stands for the call in which a `with` is, in whatever thread that goes on."""
-    frame = sys._getframe(2)  # noqa: SLF001 - documented; a `with` tells its end nothing else
-    return id(frame), frame.f_code  # to keep the frame would keep all that it has
+def _caller() -> int:
+    """Return what stands for the generator that enters or leaves a lock; 0 for any other caller.
+
+    Only a `with` in one can go on in another thread. To keep its frame would keep all that it has.
+    """
+    frame = sys._getframe(1).f_back  # noqa: SLF001 - documented; a `with` tells its end nothing else
+    return id(frame) if frame and frame.f_code.co_flags & _RESUMABLE else 0
 
 
 class Lock:
@@ -118,10 +124,10 @@ class Lock:
         if lost and exc is None:
             raise LockLost("it was lost during the body", path=held.path, token=held.token)
 
-    def _leave(self, caller: object) -> Held:
-        """Return what the body had that ends: that of this `with`, or else of this thread."""
+    def _leave(self, caller: int) -> Held:
+        """Return what the body had that ends: that of this generator, or else of this thread."""
         bodies, thread = self._bodies[::-1], threading.get_ident()
-        body = max(bodies, key=lambda body: (body.caller == caller, body.thread == thread))
+        body = max(bodies, key=lambda body: (0 != caller == body.caller, body.thread == thread))
         self._bodies.remove(body)
         return body.held
 

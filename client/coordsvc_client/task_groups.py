@@ -1,9 +1,10 @@
 """What a `TaskGroup` does to a cancellation before Python 3.13 (CPython's issue 116720).
 
 Where a child fails, the group raises that error in the place of a cancellation, which is then
-lost. And where its task was waiting for the children already, `Task.cancelling` stays raised.
+lost. That is seen here, by attributes that are not public, in versions that change no more.
 
-Both are seen by attributes that are not public, and only in versions that change no more.
+And where its task was waiting for the children already, `Task.cancelling` stays raised. That cannot
+be told for certain from a cancellation that is being cleaned up after.
 """
 
 from __future__ import annotations
@@ -43,11 +44,6 @@ class GroupWatch:
             awaited.add_done_callback(self._look)  # behind the one that makes the task go on
         else:
             task.get_loop().call_soon(self._look)
-
-
-def is_cancellation_pending(task: asyncio.Task[object]) -> bool:
-    """Tell whether the task's next step raises one, for which another `cancel` would then stand."""
-    return bool(getattr(task, "_must_cancel", True))
 
 
 def innermost_frame(task: asyncio.Task[object]) -> FrameType | None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 from types import TracebackType
 from typing import Final
@@ -22,28 +22,24 @@ from coordsvc_client.errors import (
     NodeExists,
     error_for,
 )
-from coordsvc_client.interruption import Interruption, is_only_interruption, without_interrupted
+from coordsvc_client.interruption import Interruption, is_interruption, without_interrupted
 from coordsvc_client.link import Answer, Link
 from coordsvc_client.listeners import call
 from coordsvc_client.model import Seconds, ms_of
-from coordsvc_client.task_groups import ARE_CARELESS, is_cancellation_pending
+from coordsvc_client.task_groups import ARE_CARELESS
 from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
 
 LostListener = Callable[[], None]
 
+log: Final = logging.getLogger("coordsvc_client")
 
-@dataclass(slots=True)
-class _Losses:
-    """Of one task."""
-
-    cancelling: int
-    """What `Task.cancelling` said before the first of them; 0 if one was yet to be raised."""
-    count: int = 0
-
-
-_LOST: Final[WeakKeyDictionary[asyncio.Task[object], _Losses]] = WeakKeyDictionary()
-"""The locks that a task has lost and not left yet, whichever clients they are of."""
+_LOST: Final[WeakKeyDictionary[asyncio.Task[object], int]] = WeakKeyDictionary()
+"""How many locks a task has lost and not left yet, whichever clients they are of."""
+_MAY_BE_MISCOUNTED: Final = (
+    "the lock %s is lost, and its task ends as cancelled. If nobody has cancelled it, a TaskGroup "
+    "in the body has failed before, which Python takes for a cancellation until 3.13"
+)
 
 
 class Held:
@@ -307,18 +303,16 @@ class Lock:
         self, held: Held, task: asyncio.Task[object], exc: BaseException | None
     ) -> None:
         """Make `LockLost` of the cancellation that was ours."""
-        losses = _LOST[task]
-        losses.count -= 1
+        _LOST[task] -= 1
         pending = await self._pending_cancellation()
-        before = self._cancelling
-        if ARE_CARELESS and is_only_interruption(exc or pending):
-            before = max(before, losses.cancelling)  # a group in the body may have left its count
-        others = task.uncancel() > before
+        others = task.uncancel() > self._cancelling
+        if others and ARE_CARELESS and not _LOST[task] and is_interruption(exc or pending):
+            log.warning(_MAY_BE_MISCOUNTED, self.path)
         if others and isinstance(exc, asyncio.CancelledError):
             return  # somebody outside cancels as well, and comes first
         if others and pending is not None:
             raise pending
-        if others and losses.count:
+        if others and _LOST[task]:
             task.cancel()  # the one that the body kept to itself stood for a lock around this too
             task.uncancel()
         exc = exc or pending
@@ -334,11 +328,8 @@ class Lock:
                 f"the lock {self.path} is lost and nothing can be cancelled: the task that entered "
                 "it has ended. Enter a lock in the task of its body; bound the wait by `wait=`"
             )
-        task = self._task
-        if task not in _LOST or not _LOST[task].count:
-            _LOST[task] = _Losses(0 if is_cancellation_pending(task) else task.cancelling())
-        _LOST[task].count += 1
-        self._interruption = self._client.bodies.interrupt(task)
+        _LOST[self._task] = _LOST.get(self._task, 0) + 1
+        self._interruption = self._client.bodies.interrupt(self._task)
 
     async def _pending_cancellation(self) -> BaseException | None:
         """Take the cancellation that has not reached the body any more."""

@@ -5,6 +5,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import uvloop
 
 from coordsvc_client import Closed, LockLost, loopthread, sync
 from coordsvc_client.loopthread import LoopThread
@@ -241,3 +242,21 @@ def test_a_signal_s_handler_at_any_point_of_a_call_hangs_nobody(handler):
     command = [sys.executable, "-c", SIGNALLED, handler]
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_two_that_stop_it_at_once_do_not_end_the_winding_up(monkeypatch):
+    monkeypatch.setattr(asyncio, "new_event_loop", uvloop.new_event_loop)
+    thread, ended = LoopThread(), []
+
+    async def last():
+        ended.append(await asyncio.sleep(0.01, "all"))
+
+    def stop_twice():
+        thread._leave()
+        thread.loop.call_soon(thread._leave)
+        thread._leave()
+
+    thread.last = last
+    thread.loop.call_soon_threadsafe(stop_twice)
+    thread.stop()
+    assert ended == ["all"]

@@ -269,3 +269,20 @@ def test_a_write_on_its_way_is_of_unknown_outcome_also_if_closing_is_interrupted
         with pytest.raises(KeyError):
             c.close()
         assert isinstance(writing.exception(timeout=10), OutcomeUnknown)
+
+
+def test_who_enters_and_leaves_by_one_function_is_known_by_its_thread(server):
+    answers = iter([(codes.OK, [ops.HELD, 9, 9, 0]), (codes.OK, [ops.HELD, 10, 10, 0])])
+    server.answers[ops.ACQUIRE] = lambda _: next(answers)
+    server.answers[ops.RELEASE] = (codes.OK, True)
+
+    def switch(on):
+        return lock.__enter__() if on else lock.__exit__(None, None, None)
+
+    with sync.connect(server.endpoint) as c, ThreadPoolExecutor(1) as pool:
+        lock = c.lock("/l", shared=True)
+        switch(True)
+        pool.submit(switch, True).result(timeout=10)
+        switch(False)
+        assert server.asked(ops.RELEASE) == [["/l", 9]]
+        pool.submit(switch, False).result(timeout=10)

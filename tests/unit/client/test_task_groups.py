@@ -6,6 +6,7 @@ import contextlib
 import pytest
 
 from coordsvc_client import LockLost, LockNotAcquired
+from coordsvc_client.task_groups import ARE_CARELESS
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -71,16 +72,17 @@ async def test_a_group_in_which_nothing_fails_leaves_the_body_its_time_to_clean_
 
 
 @virtual
-async def test_a_failure_that_the_body_has_dealt_with_does_not_hide_the_loss():
+async def test_a_failure_that_the_body_has_dealt_with_does_not_keep_the_loss_silent(caplog):
     cluster = FakeCluster()
     async with await cluster.connect() as c:
-        with pytest.raises(LockLost) as caught:
+        with pytest.raises(asyncio.CancelledError if ARE_CARELESS else LockLost):
             async with c.lock("/outer"), c.lock("/inner"):
                 await outlive_a_failure()
                 cluster.expire(c.session)
                 cluster.drop()
                 await asyncio.sleep(1_000)
-        assert caught.value.path == "/outer"
+    warned = [each.args for each in caplog.records if "TaskGroup" in each.msg]
+    assert warned == [("/outer",)] * ARE_CARELESS
 
 
 @pytest.mark.parametrize("outside", ["cleaning up", "on its way", "not yet raised", "later"])

@@ -6,6 +6,7 @@ import contextlib
 import pytest
 
 from coordsvc_client import Closed, LockLost, LockNotAcquired
+from coordsvc_client.recipes.lock import acquire
 from coordsvc_client.wire import ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -174,3 +175,20 @@ async def test_who_closes_second_returns_when_the_session_has_ended(first_gives_
     assert (room.inside, cluster.sessions) == ([], {})
     assert isinstance(working.exception(), LockLost)
     await asyncio.wait([first])
+
+
+@virtual
+async def test_a_listener_that_closes_at_once_overtakes_no_body():
+    cluster, room = FakeCluster(), Room()
+    c = await cluster.connect()
+    again = c.close()
+    (await acquire(c, "/m")).on_lost(lambda: again.send(None))  # as an eager task would begin
+    working = asyncio.create_task(room.work(c))
+    await asyncio.sleep(1)
+    closing = asyncio.create_task(c.close())
+    await asyncio.sleep(0.1)
+    assert [task.get_name() for task in asyncio.all_tasks()].count("coordsvc-close") == 1
+    assert cluster.sessions
+    await closing
+    again.close()
+    assert isinstance(working.exception(), LockLost)
