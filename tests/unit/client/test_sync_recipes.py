@@ -208,7 +208,8 @@ def test_a_member_that_was_interrupted_may_try_again_before_that_has_had_its_eff
         assert c._thread.call(twice(c.join("/g"))) == "me"
 
 
-def test_closing_waits_for_the_body_in_another_thread(server):
+def test_closing_waits_for_the_body_in_another_thread(server, monkeypatch):
+    monkeypatch.setattr(session, "CLOSE_MS", 1_000_000)
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
     inside, lost = threading.Event(), threading.Event()
 
@@ -283,6 +284,7 @@ def test_who_enters_and_leaves_by_one_function_is_known_by_its_thread(server):
         lock = c.lock("/l", shared=True)
         switch(True)
         pool.submit(switch, True).result(timeout=10)
+        assert [body.caller for body in lock._bodies] == [0, 0], "frames that ended name nobody"
         switch(False)
         assert server.asked(ops.RELEASE) == [["/l", 9]]
         pool.submit(switch, False).result(timeout=10)
