@@ -47,7 +47,7 @@ async def test_a_child_that_fails_does_not_keep_the_loss_from_the_body(where):
         with pytest.raises(LockLost):
             async with c.lock("/l") as held:
                 c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
-                while True:
+                while not unlocked:
                     with contextlib.suppress(ExceptionGroup):
                         await do_a_round()
                     await asyncio.sleep(0.01)
