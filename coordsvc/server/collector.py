@@ -18,10 +18,16 @@ from typing import Final
 
 from coordsvc.server.counters import Histogram
 
-THRESHOLDS: Final = (5_000, 1, 2**31 - 1)
-"""The last counts calls until everything is looked at: at fifty a second, more than a year."""
+IS_INCREMENTAL: Final = gc.get_threshold()[2] == 0
+"""Python 3.14.0 to 3.14.4 have no third generation. Whenever their collector begins by itself, or
+is asked for more than the youngest objects, it may walk all that there are, frozen or not."""
+THRESHOLDS: Final = (0 if IS_INCREMENTAL else 5_000, 1, 2**31 - 1)
+"""With 0 it never begins by itself. The last counts calls until everything is looked at: at fifty a
+second, more than a year."""
+NEW: Final = 0 if IS_INCREMENTAL else 1
+"""The oldest generation that is looked at."""
 WORK_S: Final = 0.003
-"""In less of the loop's CPU time little was made."""
+"""In less CPU time little was made; that of all threads, since a snapshot is loaded in another."""
 LOOK_S: Final = 0.05
 BUSY_LOOK_S: Final = 0.02
 """Sooner under load: what is still in the processor's cache costs less to look at."""
@@ -49,11 +55,12 @@ class Pauses:
 class Collector:
     """Has new objects looked at before they are many."""
 
-    def __init__(self, cpu_s: Callable[[], float] = time.thread_time) -> None:
-        """Prepare; `cpu_s` tells how long the loop has worked."""
+    def __init__(self, cpu_s: Callable[[], float] = time.process_time) -> None:
+        """Prepare; `cpu_s` tells how long the process has worked."""
         self.pauses = Pauses()
         self._cpu_s = cpu_s
         self._collected_at_s = cpu_s()
+        self._thresholds_before = gc.get_threshold()
         self._timer: asyncio.TimerHandle | None = None
 
     def start(self) -> None:
@@ -63,17 +70,18 @@ class Collector:
         self._look_on()
 
     def close(self) -> None:
-        """Look no more."""
+        """Look no more, and leave it to Python again."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
             gc.callbacks.remove(self.pauses)
+            gc.set_threshold(*self._thresholds_before)
 
     def look(self) -> float:
         """Collect among the new objects if work was done; return seconds until the next look."""
         if self._cpu_s() < self._collected_at_s + WORK_S:
             return LOOK_S
-        gc.collect(1)
+        gc.collect(NEW)
         self._collected_at_s = self._cpu_s()
         return BUSY_LOOK_S
 

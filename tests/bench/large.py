@@ -94,7 +94,7 @@ def turn_over(filled: Filled, count: int) -> None:
     for number in range(count):
         filled.delete(number)
         filled.put(number)
-    gc.collect(1)  # as the next burst would
+    gc.collect(collector.NEW)  # as the next burst would
 
 
 def weigh(count: int) -> list[str]:

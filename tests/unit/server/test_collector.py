@@ -1,5 +1,7 @@
 import asyncio
 import gc
+import time
+import weakref
 
 import pytest
 
@@ -12,7 +14,7 @@ from tests.unit.server.test_main import settings_in
 def _only_when_called():
     """As where as many objects go as come: the collector never begins by itself."""
     thresholds = gc.get_threshold()
-    gc.collect(1)
+    gc.collect(collector.NEW)
     gc.disable()
     yield
     gc.enable()
@@ -37,9 +39,41 @@ def test_what_replaces_other_things_does_not_pile_up_however_slowly_it_comes():
     assert seen == [(collector.LOOK_S, 1), (collector.LOOK_S, 2), (collector.BUSY_LOOK_S, 0)] * 10
 
 
+def test_what_has_survived_is_not_looked_at_again_however_much_is_made():
+    worked_s, made = 0.0, []
+    watch = collector.Collector(lambda: worked_s)
+    gc.set_threshold(*collector.THRESHOLDS)
+    gc.enable()
+    old = Thing()
+    old.itself, seen = old, weakref.ref(old)
+    for _ in range(300):
+        worked_s += 2 * collector.WORK_S
+        watch.look()
+        old = None  # a cycle: whoever looks at it frees it
+        made.append([[] for _ in range(6_000)])
+        del made[:-10]
+    assert seen() is not None
+
+
+async def test_what_another_thread_makes_counts_as_work():
+    def load():
+        things, until_s = [Thing()], time.thread_time() + 20 * collector.WORK_S
+        while time.thread_time() < until_s:
+            pass
+        return things
+
+    await asyncio.to_thread(int)
+    watch = collector.Collector()
+    loaded = await asyncio.to_thread(load)
+    assert new_things() == len(loaded)
+    watch.look()
+    assert new_things() == 0
+
+
 async def test_a_server_collects_and_counts_as_long_as_it_runs(tmp_path, monkeypatch):
     monkeypatch.setattr(collector, "WORK_S", 0.0)
     monkeypatch.setattr(collector, "BUSY_LOOK_S", 0.001)
+    gc.set_threshold(123)
     server = main.Server(settings_in(tmp_path / "data"), SilentLogger())
     await server.start()
     try:
@@ -50,6 +84,7 @@ async def test_a_server_collects_and_counts_as_long_as_it_runs(tmp_path, monkeyp
     finally:
         await server.stop()
     assert server.collector.pauses not in gc.callbacks
+    assert gc.get_threshold()[0] == 123
     before = gc.get_stats()
     await asyncio.sleep(0.02)
     assert gc.get_stats() == before
