@@ -7,7 +7,7 @@ import inspect
 import sys
 from typing import Final, NamedTuple
 
-from coordsvc_client.task_groups import GroupWatch, innermost_frame
+from coordsvc_client.task_groups import GroupWatch, frames_of
 
 AGAIN_S: Final = 5.0
 """What a task has to clean up; then it is cancelled again, as `coordctl` kills a command."""
@@ -115,8 +115,8 @@ def _is_yet_to_begin(awaited: asyncio.Future[object]) -> bool:
 
 def _in_wait_for(task: asyncio.Task[object]) -> _Waiting | None:
     """Return the `wait_for` in which the task waits, if it is one that can drop a cancellation."""
-    frame = innermost_frame(task) if _WAIT_FOR_DROPS else None
-    if frame is None or frame.f_code is not _WAIT_FOR:
+    frames = frames_of(task) if _WAIT_FOR_DROPS else []
+    if not frames or frames[0].f_code is not _WAIT_FOR:
         return None
-    names = frame.f_locals  # without a timeout there is no waiter
+    names = frames[0].f_locals  # without a timeout there is no waiter
     return _Waiting(names["fut"], names["waiter"]) if "waiter" in names else None

@@ -1,6 +1,8 @@
 """The asyncio driver of a conversation: connect, stay connected, follow the leader.
 
 While the server is silent others are greeted beside it; the first that lets us in takes over.
+A connection that is in use needs no task: it outlives a program's cancelling them all, as
+`asyncio.run` does at its end, and locks can still be given back over it.
 """
 
 from __future__ import annotations
@@ -125,9 +127,10 @@ class Link:
     """Keeps one conversation connected until it is closed."""
 
     __slots__ = (
+        "_closed",
         "_connect_s_max",
+        "_connecting",
         "_dial",
-        "_down",
         "_endpoints",
         "_escape",
         "_flush_due",
@@ -138,7 +141,6 @@ class Link:
         "_next_wire",
         "_prefer_leader",
         "_quiet",
-        "_runner",
         "_timer",
         "_timer_at",
         "_wire",
@@ -172,7 +174,7 @@ class Link:
         self._loop = asyncio.get_running_loop()
         self._wire: Wire | None = None
         self._next_wire: tuple[Wire, Address] | None = None
-        self._down = asyncio.Event()
+        self._closed = False
         self._quiet = asyncio.Event()
         self._flush_due = False
         self._woken = 0  # tasks, since bytes came last
@@ -182,17 +184,21 @@ class Link:
         self._moving: asyncio.Task[None] | None = None
         self._escape: asyncio.Task[None] | None = None
         self._known_servers: tuple[str, ...] = ()
-        self._runner = self._loop.create_task(self._run(), name="coordsvc-link")
+        self._connecting = self._begin_to_connect()
 
     async def close(self) -> None:
         """Drop the connection and make no other."""
-        tasks = [task for task in (self._runner, self._moving, self._escape) if task is not None]
+        self._closed = True
+        if self._next_wire is not None:
+            self._next_wire[0].drop()
+        tasks = [each for each in (self._connecting, self._moving, self._escape) if each]
         for task in tasks:
             task.cancel()
-        await asyncio.wait(tasks)  # to await each would take our own cancellation for theirs
+        self._leave(self._wire)
         if self._timer is not None:
             self._timer.cancel()
             self._timer, self._timer_at = None, 0
+        await asyncio.wait(tasks)  # to await each would take our own cancellation for theirs
 
     def submit(
         self,
@@ -224,7 +230,7 @@ class Link:
         """Send what has been asked, at the end of this turn of the loop."""
         if not self._flush_due:
             self._flush_due = True
-            self._loop.call_soon(self._flush)
+            self._loop.call_soon(self.flush)
 
     # What happens to the connection.
 
@@ -248,11 +254,12 @@ class Link:
             self._send(now)
 
     def wire_lost(self, wire: Wire) -> None:
-        """Note that a connection has ended."""
+        """Have a connection left that has ended, or is of no more use."""
         if wire is self._wire:
-            self._down.set()
+            self._loop.call_soon(self._leave, wire)
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
+        """Send what has been asked, now."""
         self._flush_due = False
         self._send(self.clock())
 
@@ -267,6 +274,8 @@ class Link:
         try:
             if self._wire is not None:
                 self._serve_wire(self._wire, now)
+            elif self._connecting.cancelled() and not self._closed:
+                self._connecting = self._begin_to_connect()
         finally:  # whatever a callback of the user's did: the lease goes on to run out
             at = self._timer_at
             if at > conversation.requests.due or not now < at <= now + conversation.calm_ms:
@@ -275,7 +284,7 @@ class Link:
     def _serve_wire(self, wire: Wire, now: int) -> None:
         conversation = self.conversation
         if conversation.farewell is not None:
-            self._down.set()
+            self.wire_lost(wire)
         elif not (wire.paused or wire.gone) and wire.transport is not None:
             data = conversation.data_to_send(now)
             if data:
@@ -291,8 +300,8 @@ class Link:
             self._escape = self._loop.create_task(self._flee(wire), name="coordsvc-escape")
 
     def _set_timer(self) -> None:
-        if self._runner.cancelled() and not self.conversation.requests.open:
-            return  # closed, and nobody waits for anything
+        if self._closed and not self.conversation.requests.open:
+            return  # nobody waits for anything
         now = self.clock()  # callbacks may have taken their time
         due = min(self.conversation.deadline(), now + WAKE_MS_MAX)
         delay_s = max(due - now, 1) / 1000
@@ -317,25 +326,25 @@ class Link:
 
     # Connecting.
 
-    async def _run(self) -> None:
-        try:
-            while True:
-                connected = await self._connect()
-                if connected is None:
-                    await asyncio.sleep(self._endpoints.failed() / 1000)
-                else:
-                    await self._serve(*connected)
-        finally:
-            if self._next_wire is not None:
-                self._next_wire[0].drop()
+    def _begin_to_connect(self, pause_ms: int = 0) -> asyncio.Task[None]:
+        return self._loop.create_task(self._keep_trying(pause_ms), name="coordsvc-connect")
+
+    async def _keep_trying(self, pause_ms: int) -> None:
+        while True:
+            await asyncio.sleep(pause_ms / 1000)
+            connected = await self._connect()
+            if connected is not None:
+                self._use(*connected)
+                return
+            pause_ms = self._endpoints.failed()
 
     async def _connect(self) -> tuple[Wire, Address] | None:
         """Return the connection prepared for a move, or a new one, or None if that failed."""
         prepared, self._next_wire = self._next_wire, None
         if prepared is not None:
-            wire = prepared[0]
-            ours = wire.greeting is None or wire.greeting.session == self.conversation.session
-            if ours and not wire.gone:
+            wire, session = prepared[0], self.conversation.session
+            # Who was greeted may have closed at once, having said that the session is over.
+            if wire.greeting.session == session if wire.greeting else not wire.gone:
                 return prepared
             wire.drop()
         rounds = self._endpoints.rounds
@@ -356,35 +365,36 @@ class Link:
             return None
         return wire, address
 
-    async def _serve(self, wire: Wire, address: Address) -> None:
-        """Use one connection until it ends."""
-        conversation = self.conversation
+    def _use(self, wire: Wire, address: Address) -> None:
         self._wire, self.address = wire, address
-        self._down.clear()
         greeting, wire.greeting = wire.greeting, None
-        # What has come already may be answers; the error of a callback must not end this task.
-        call(conversation.begin, self.clock(), greeting)
+        call(self.conversation.begin, self.clock(), greeting)  # answers may have come already
         self.poke()
         if wire.gone:
-            self._down.set()
-        try:
-            await self._down.wait()
-        finally:
-            was_welcome, farewell = conversation.welcomed, conversation.farewell
-            self._moves.served_by(conversation.cluster.node)
-            self._wire = self.address = None
-            wire.drop()
-            if self._escape is not None:
-                self._escape.cancel()
-            conversation.end(self.clock())
-            self._set_timer()
-        self.fault = f"{address}: {farewell.text if farewell else 'the connection has ended'}"
+            self.wire_lost(wire)
+
+    def _leave(self, wire: Wire | None) -> None:
+        """End this connection if it is the one in use, and look for another."""
+        if wire is None or wire is not self._wire:
+            return
+        conversation = self.conversation
+        was_welcome, farewell = conversation.welcomed, conversation.farewell
+        self.fault = f"{self.address}: {farewell.text if farewell else 'the connection has ended'}"
+        self._moves.served_by(conversation.cluster.node)
+        self._wire = self.address = None
+        wire.drop()
+        if self._escape is not None:
+            self._escape.cancel()
+        call(conversation.end, self.clock())
+        self._set_timer()
+        if self._closed:
+            return
         if farewell is not None:
             log.info("left %s", self.fault)
         if was_welcome:
             self._endpoints.succeeded()
-        if not was_welcome or farewell is not None:
-            await asyncio.sleep(self._endpoints.failed() / 1000)
+        is_refused = not was_welcome or farewell is not None
+        self._connecting = self._begin_to_connect(self._endpoints.failed() if is_refused else 0)
 
     def _learn_servers(self) -> None:
         self._known_servers = self.conversation.cluster.servers
@@ -394,7 +404,7 @@ class Link:
 
     def _follow_leader(self) -> None:
         conversation = self.conversation
-        if self._moving is not None or not conversation.welcomed:
+        if not conversation.welcomed or not (self._moving is None or self._moving.done()):
             return
         leader, where = conversation.cluster.leader, conversation.cluster.leader_address
         now = self.clock()
@@ -411,12 +421,9 @@ class Link:
     async def _move(self, leader: str, address: Address) -> None:
         """Connect to the leader first; then leave the other server at a quiet moment."""
         left = self._wire
-        try:
-            opened = await self._open(address)
-            if opened is not None:
-                await self._move_to(leader, opened, left)
-        finally:
-            self._moving = None
+        opened = await self._open(address)
+        if opened is not None:
+            await self._move_to(leader, opened, left)
 
     async def _move_to(self, leader: str, opened: tuple[Wire, Address], left: Wire | None) -> None:
         taken = False
@@ -432,11 +439,11 @@ class Link:
             if self._next_wire is None and self._wire in (left, None):
                 self._next_wire, taken = opened, True
                 self._moves.moved(leader, self.clock())
-            if self._wire is left:
-                self._down.set()
         finally:
             if not taken:
                 opened[0].drop()
+            if left is not None:
+                self.wire_lost(left)  # also if cancelled: nothing is sent there any more
 
     # Leaving a silent server.
 
@@ -449,6 +456,7 @@ class Link:
             found = await self._greeted(address)
             if found is not None and self._wire is left:
                 self._switch(found, address)
+                self.wire_lost(left)
                 return
             await asyncio.sleep(ESCAPE_PAUSE_S)
 
@@ -477,4 +485,3 @@ class Link:
         if self._next_wire is not None:
             self._next_wire[0].drop()
         self._next_wire = (wire, address)
-        self._down.set()

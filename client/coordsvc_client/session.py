@@ -49,6 +49,7 @@ class SessionClient:
         self._state_queues: set[asyncio.Queue[State | None]] = set()
         self._closed = False
         self._closing: asyncio.Task[None] | None = None
+        self._ending: Answer | None = None
         self.bodies: Bodies = Bodies()
         """What still runs under locks that are lost; for recipes."""
 
@@ -166,6 +167,8 @@ class SessionClient:
             except asyncio.CancelledError:
                 # While a body ends it may be that which cancels its child: then closing goes on.
                 if len(self.bodies.closers) == 1 and not self.bodies.are_awaited:
+                    _ = self._ask_to_end()  # a cancelled scope of anyio leaves no time at all
+                    self.link.flush()
                     await self.abort()
                 raise
         if closing.cancelled():
@@ -199,12 +202,21 @@ class SessionClient:
             await asyncio.sleep(0)  # an eager task begins before the bodies have been told
             if self.session > 0:
                 await self.bodies.wait(CLOSE_MS / 1000)
-                limit_ms = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)
-                over: Answer = self.loop.create_future()
-                self.submit(ops.CLOSE, (), partial(self.link.settle, over), timeout_ms=limit_ms)
-                await over
+                await self._ask_to_end()
         finally:
             await self._disconnect()
+
+    def _ask_to_end(self) -> Answer:
+        """Ask for the end of the session, unless that was done or there is none."""
+        if self._ending is None:
+            self._ending = self.loop.create_future()
+            done = partial(self.link.settle, self._ending)
+            if self.session > 0:
+                limit_ms = min(self.timeout_ms, ms_of(self.lease_left()), CLOSE_MS)
+                self.submit(ops.CLOSE, (), done, timeout_ms=limit_ms)
+            else:
+                done(codes.OK, 0, None)
+        return self._ending
 
     async def _disconnect(self) -> None:
         """Drop the connection; tell everybody who still waits that the client is closed."""

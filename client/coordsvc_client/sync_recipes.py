@@ -127,7 +127,11 @@ class Lock:
     def _leave(self, caller: int) -> Held:
         """Return what the body had that ends: that of this generator, or else of this thread."""
         bodies, thread = self._bodies[::-1], threading.get_ident()
-        body = max(bodies, key=lambda body: (0 != caller == body.caller, body.thread == thread))
+
+        def likeness(body: _Body) -> tuple[bool, bool, bool]:
+            return 0 != caller == body.caller, body.thread == thread, body.caller == caller
+
+        body = max(bodies, key=likeness)
         self._bodies.remove(body)
         return body.held
 

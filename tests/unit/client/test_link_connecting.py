@@ -1,4 +1,5 @@
 import asyncio
+import sys
 
 import pytest
 
@@ -7,8 +8,9 @@ from coordsvc_client import (
     Timeout,
     link,
 )
-from coordsvc_client.wire import codes
-from tests.unit.client.fakecluster import FakeCluster
+from coordsvc_client.wire import codes, ops
+from coordsvc_client.wire.framing import encode_frame
+from tests.unit.client.fakecluster import FakeCluster, Pipe
 from tests.unit.client.virtual_loop import virtual
 
 
@@ -123,4 +125,37 @@ async def test_one_that_did_let_it_in_is_gone_back_to_without_a_pause():
         cluster.greet(cluster.pipes[0], cluster.hellos[-1])
         cluster.frozen.clear()
         await asyncio.sleep(2)
+        assert c.address.host == "n2"
+
+
+@virtual
+async def test_beside_a_silent_server_another_says_the_session_is_over_and_closes(
+    monkeypatch,
+):
+    def goodbye(pipe, code, text=""):
+        pipe.protocol.data_received(encode_frame([[ops.GOODBYE, code, text]]))
+        pipe.close()
+
+    monkeypatch.setattr(Pipe, "goodbye", goodbye)
+    cluster = FakeCluster(("n1", "n2"))
+    async with await cluster.connect() as c:
+        over = c.session
+        cluster.frozen.add("n1")
+        cluster.expire(over)
+        await asyncio.sleep(30)
+        assert (c.state, c.address.host) == (State.CONNECTED, "n2")
+        assert c.session != over
+
+
+@virtual
+async def test_a_move_that_fails_without_waiting_is_tried_again():
+    if sys.version_info >= (3, 12):  # then its task ends before anybody has it
+        asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
+    cluster = FakeCluster(("n1", "n2"))
+    cluster.leader = "n2"
+    cluster.down.add("n2")
+    async with await cluster.connect(prefer_leader=True) as c:
+        await asyncio.sleep(1)
+        cluster.down.clear()
+        await asyncio.sleep(60)
         assert c.address.host == "n2"

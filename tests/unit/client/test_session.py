@@ -6,6 +6,7 @@ How requests are answered is tested with the tree (test_client.py), on the same 
 import asyncio
 import inspect
 
+import anyio
 import pytest
 
 from coordsvc_client import (
@@ -19,6 +20,7 @@ from coordsvc_client import (
 from coordsvc_client.client import TreeClient
 from coordsvc_client.session import SessionClient
 from coordsvc_client.wire import codes, ops
+from coordsvc_client.wire.framing import FrameSplitter, decode
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -133,3 +135,15 @@ async def test_a_client_without_a_session_gets_none_by_submitting_a_write():
         c.submit(ops.PUT, ("/a", b"", False, []), lambda code, *_: heard.append(code))
         await asyncio.sleep(1)
         assert (heard, cluster.sessions) == ([codes.SESSION_EXPIRED], {})
+
+
+@virtual
+async def test_closing_that_is_given_no_time_still_asks_for_the_end_of_the_session():
+    cluster = FakeCluster()
+    with anyio.move_on_after(1):
+        async with await cluster.connect() as c:
+            (pipe,), written = cluster.pipes, []
+            pipe.write = written.append
+            await asyncio.sleep(60)
+    asked = [decode(body)[0] for body in FrameSplitter().split(b"".join(written))]
+    assert (asked, pipe.open, c.is_closed) == ([ops.CLOSE], False, True)

@@ -257,6 +257,24 @@ def test_a_body_that_goes_on_in_another_thread_gives_back_what_it_had_itself(ser
         second.close()
 
 
+def test_a_body_that_has_begun_a_generator_gives_back_its_own_too(server):
+    answers = iter([(codes.OK, [ops.HELD, 9, 9, 0]), (codes.OK, [ops.HELD, 10, 10, 0])])
+    server.answers[ops.ACQUIRE] = lambda _: next(answers)
+    server.answers[ops.RELEASE] = (codes.OK, True)
+
+    def steps():
+        with lock as held:
+            yield held
+
+    with sync.connect(server.endpoint) as c:
+        lock, begun = c.lock("/l", shared=True), steps()
+        with lock:
+            held = next(begun)
+        held.check()
+        assert server.asked(ops.RELEASE) == [["/l", 9]]
+        begun.close()
+
+
 def test_a_write_on_its_way_is_of_unknown_outcome_also_if_closing_is_interrupted(server):
     async def interrupted(_closer):
         raise KeyError

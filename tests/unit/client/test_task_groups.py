@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 
+import anyio
 import pytest
 
 from coordsvc_client import LockLost, LockNotAcquired
@@ -56,16 +57,79 @@ async def test_a_child_that_fails_does_not_keep_the_loss_from_the_body(where):
         await asyncio.sleep(60)  # no cancellation is left over
 
 
+@contextlib.asynccontextmanager
+async def in_a_generator(group):
+    async with group() as tasks:
+        yield tasks
+
+
+async def rounds(group):
+    async with group() as tasks:
+        begin(tasks, fail_at_last)
+    yield
+
+
+def begin(tasks, child):
+    if isinstance(tasks, asyncio.TaskGroup):
+        tasks.create_task(child())
+    else:
+        tasks.start_soon(child)
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@pytest.mark.parametrize("where", ["at its end", "within", "left", "thrown", "iterated", "anext"])
 @virtual
-async def test_a_group_in_which_nothing_fails_leaves_the_body_its_time_to_clean_up():
+async def test_nor_in_a_group_of_anyio_or_within_a_generator(where, group):
+    cluster, unlocked = FakeCluster(), 0
+
+    async def do_a_round():
+        if where == "iterated":
+            return [each async for each in rounds(group)]
+        if where == "anext":
+            return await anext(rounds(group), None)
+        async with in_a_generator(group) if where in ("left", "thrown") else group() as tasks:
+            begin(tasks, fail_at_last)
+            return await asyncio.sleep(where in ("within", "thrown"))
+
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost):
+            async with c.lock("/l") as held:
+                c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
+                while not unlocked:
+                    with contextlib.suppress(ExceptionGroup):
+                        await do_a_round()
+                    await asyncio.sleep(0.01)
+                    unlocked += held.lost
+        assert unlocked == 0
+        await asyncio.sleep(60)
+
+
+@virtual
+async def test_a_scope_of_anyio_that_ends_while_a_body_cleans_up_gets_its_own_cancellation():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        with anyio.move_on_after(1) as scope:
+            async with c.lock("/l"):
+                c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
+                try:
+                    await asyncio.sleep(60)
+                finally:
+                    with anyio.CancelScope(shield=True):
+                        await asyncio.sleep(1)
+        assert scope.cancelled_caught
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@virtual
+async def test_a_group_in_which_nothing_fails_leaves_the_body_its_time_to_clean_up(group):
     cluster, cleaned = FakeCluster(), []
     async with await cluster.connect() as c:
         with pytest.raises(LockLost):
             async with c.lock("/l"):
                 c.loop.call_later(0.5, cluster.do_break, 0, "/l", "")
                 try:
-                    async with asyncio.TaskGroup() as tasks:
-                        tasks.create_task(asyncio.sleep(1))
+                    async with group() as tasks:
+                        begin(tasks, lambda: asyncio.sleep(1))
                 finally:
                     cleaned.append(await asyncio.sleep(4, "all"))
     assert cleaned == ["all"]
