@@ -60,6 +60,7 @@ CURSOR_NAMES_MAX: Final = 2_000_000  # of all but the longest: some 16 MiB of re
 # Watches.
 WATCHES_PER_CONNECTION_MAX: Final = 10_000
 PATH_WATCHES_PER_CONNECTION_MAX: Final = 500_000  # ZooKeeper's have no bound, and are small
+QUOTA_TEXT_BYTES_MAX = 256  # read for each write below a quota; four numbers take half
 HISTORY_EVENTS_MAX = 10_000  # kept for watchers that come back
 HISTORY_BYTES_MAX: Final = 16 * MIB  # of the data those events carry
 TOLD_PER_ENTRY_MAX: Final = 100_000  # times that one entry's events are told: a fifth of a second

@@ -25,6 +25,7 @@ ALL: Final = 31
 ENTRIES_MAX: Final = 256
 IDENTITIES_MAX: Final = 64
 WORD_BYTES_MAX: Final = 1_024
+_ENTRY_BYTES: Final = 64
 
 Entry: TypeAlias = tuple[int, str, str]
 """Permissions, scheme, id."""
@@ -47,10 +48,12 @@ _PLAIN_NET: Final = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}(?:/(?:3[0-2]|[12]?[0
 class Acl:
     """The entries of a node that is not open to everyone. Make it with `acl_of`."""
 
-    __slots__ = ("__weakref__", "_answers", "_who", "entries")
+    __slots__ = ("__weakref__", "_answers", "_who", "entries", "size")
 
     def __init__(self, entries: tuple[Entry, ...]) -> None:
         self.entries = entries
+        self.size = sum(_ENTRY_BYTES + len(name.encode()) for _, _, name in entries)
+        """For how many bytes it counts in the history."""
         # What was answered about the last one who came, by what was wanted: a multi or a listing
         # asks the same thousands of times, and to go through hundreds of networks takes long.
         self._who: Who = ()

@@ -21,14 +21,14 @@ _GONE: Final = Event(0, "", 0, NO_STAT, None)
 
 
 class History:
-    """The latest events in order, bounded by their number and by the bytes of their data.
+    """The latest events in order, bounded by their number and by the bytes of data and ACLs.
 
     The oldest go a few at a time, because what they leave free is what the next ones take, while
     it is still in the processor's cache: a tenth of a write's cost. Their places in the list are
     filled with `_GONE` and cut off later, many at once: that is not free either.
     """
 
-    __slots__ = ("_bytes", "_events", "_first", "compacted")
+    __slots__ = ("_bytes", "_counts_acls", "_events", "_first", "compacted")
 
     def __init__(self) -> None:
         self.compacted: Index = 0
@@ -37,6 +37,7 @@ class History:
         self._first = 0
         """Where in the list the oldest event is."""
         self._bytes = 0
+        self._counts_acls = False
 
     @property
     def events(self) -> list[Event]:
@@ -54,10 +55,21 @@ class History:
         events.append(event)
         if data is not None:
             self._bytes += len(data)
+        if event.acl is not None and self._counts_acls:
+            self._bytes += event.acl.size
         if (
             len(events) - self._first > limits.HISTORY_EVENTS_MAX
             or self._bytes > limits.HISTORY_BYTES_MAX
         ):
+            self._drop()
+
+    def count_acls(self) -> None:
+        """Count ACLs from now on, also those that are here: a snapshot has each event's in full."""
+        if self._counts_acls:
+            return
+        self._counts_acls = True
+        self._bytes += sum(event.acl.size for event in self.events if event.acl is not None)
+        if self._bytes > limits.HISTORY_BYTES_MAX:
             self._drop()
 
     def forget(self, revision: Index) -> None:
@@ -85,6 +97,8 @@ class History:
             at += 1
             if oldest.data is not None:
                 size -= len(oldest.data)
+            if oldest.acl is not None and self._counts_acls:
+                size -= oldest.acl.size
         self._bytes, self.compacted = size, oldest.revision
         if at > limits.HISTORY_EVENTS_MAX // 8:
             del events[:at]

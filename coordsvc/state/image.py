@@ -24,7 +24,7 @@ from coordsvc.state.expiry import Expiry
 from coordsvc.state.history import History
 from coordsvc.state.locks import Lock, LockTable
 from coordsvc.state.sessions import Session, SessionTable
-from coordsvc.state.sweep import Sweep
+from coordsvc.state.sweep import Row, Sweep
 from coordsvc.state.tree import Tree
 from coordsvc.state.znode import Znode
 
@@ -58,21 +58,21 @@ class Parts:
     history: History
 
 
-def _encode_node(path: str, node: Znode) -> bytes:
-    return pack((_NODE, *rows.node_row(path, node)))
+def _node_row(path: str, node: Znode) -> Row:
+    return (_NODE, *rows.node_row(path, node))
 
 
-def _encode_node_1(path: str, node: Znode) -> bytes:
+def _node_row_1(path: str, node: Znode) -> Row:
     """As version 1 has it, whose programs take no more fields."""
-    return pack((_NODE, *rows.node_row(path, node)[: rows.NODE_FIELDS_1]))
+    return (_NODE, *rows.node_row(path, node)[: rows.NODE_FIELDS_1])
 
 
-def _encode_session(session_id: SessionId, session: Session) -> bytes:
-    return pack((_SESSION, *rows.session_row(session_id, session)))
+def _session_row(session_id: SessionId, session: Session) -> Row:
+    return (_SESSION, *rows.session_row(session_id, session))
 
 
-def _encode_lock(path: str, lock: Lock) -> bytes:
-    return pack((_LOCK, *rows.lock_row(path, lock)))
+def _lock_row(path: str, lock: Lock) -> Row:
+    return (_LOCK, *rows.lock_row(path, lock))
 
 
 class Capture:
@@ -89,10 +89,10 @@ class Capture:
         self._tree, self._sessions, self._locks = parts.tree, parts.sessions, parts.locks
         oldest = parts.version == versions.OLDEST
         self._event_fields = rows.EVENT_FIELDS_1 if oldest else None
-        parts.sessions.sweep = Sweep(parts.sessions.by_id, _encode_session)
-        parts.locks.sweep = Sweep(parts.locks.by_path, _encode_lock)
+        parts.sessions.sweep = Sweep(parts.sessions.by_id, _session_row)
+        parts.locks.sweep = Sweep(parts.locks.by_path, _lock_row)
         self._sweeps = (
-            parts.tree.begin_sweep(_encode_node_1 if oldest else _encode_node),
+            parts.tree.begin_sweep(_node_row_1 if oldest else _node_row),
             parts.sessions.sweep,
             parts.locks.sweep,
         )
@@ -137,7 +137,7 @@ class Capture:
             row = sweep.take()
             while row is not None:
                 count += 1
-                yield row
+                yield pack(row)
                 row = sweep.take()
         for path, due_ms in containers:
             count += 1

@@ -94,8 +94,7 @@ class StateMachine:
             Tick: StateMachine._tick,
             EndSession: StateMachine._end_session,
         }
-        versions.check(parts.version)
-        self.tree.version = parts.version
+        self._set_version(parts.version)
 
     @property
     def is_untouched(self) -> bool:
@@ -163,6 +162,8 @@ class StateMachine:
         if self.sessions.sweep is not None:
             self.sessions.before_change(session_id)
         if not replies.make_room(floor):
+            if self.version >= versions.REFUSAL_SPENDS_SERIAL:
+                replies.last_serial = serial  # a copy may follow, with a higher floor
             text = f"{limits.REPLIES_PER_SESSION_MAX} answers are remembered already"
             return self._finish(Applied(session_id, serial, codes.TOO_MANY, index, text))
         turn = Turn(index, self.time_ms, session_id, session.address)
@@ -367,6 +368,8 @@ class StateMachine:
         versions.check(version)
         self.version = self.tree.version = version
         self._digest = self._short_ways.digest = _digest_of(version, self.digest)
+        if version >= versions.HISTORY_COUNTS_ACLS:
+            self.history.count_acls()
 
     def _end(self, turn: Turn, session_id: SessionId, *, clean: bool) -> bool:
         """End a session with all it owns; tell whether it was there.

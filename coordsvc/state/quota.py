@@ -11,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from coordsvc.base import paths
+from coordsvc.base import limits, paths
+from coordsvc.state import versions
 from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
@@ -58,12 +59,14 @@ def stats_path_for(nodes: NodeTable, path: str) -> str | None:
 
     A quota is in force when both its limits and its stats are there.
     """
-    while path != paths.ROOT:
-        place = QUOTA + path
+    place, nearest = QUOTA, None
+    for name in () if path == paths.ROOT else path[1:].split("/"):
+        place = f"{place}/{name}"
+        if place not in nodes:  # from the top, so that a deep path without a quota costs no more
+            break
         if place + _LIMITS in nodes:
-            return place + _STATS if place + _STATS in nodes else None
-        path = paths.parent_of(path)
-    return None
+            nearest = place + _STATS
+    return nearest if nearest is not None and nearest in nodes else None
 
 
 def usage_of(nodes: NodeTable, path: str) -> Usage:
@@ -78,13 +81,13 @@ def usage_of(nodes: NodeTable, path: str) -> Usage:
     return Usage(count, size)
 
 
-def usage_in(stats: Znode) -> Usage:
-    """Return what the stats of a quota say."""
-    numbers = _numbers_of(stats.data)
+def usage_in(stats: Znode, version: int) -> Usage:
+    """Return what the stats of a quota say, to this version of the state machine."""
+    numbers = _numbers_of(stats.data, version)
     return Usage(numbers.get("count", 0), numbers.get("bytes", 0))
 
 
-def is_exceeded(nodes: NodeTable, path: str, *, count: int, data_bytes: int) -> bool:
+def is_exceeded(nodes: NodeTable, path: str, *, count: int, data_bytes: int, version: int) -> bool:
     """Tell whether a hard limit forbids so many more nodes and bytes at `path`.
 
     What shrinks or stays is never forbidden.
@@ -92,8 +95,8 @@ def is_exceeded(nodes: NodeTable, path: str, *, count: int, data_bytes: int) -> 
     stats_path = stats_path_for(nodes, path)
     if stats_path is None:
         return False
-    used = usage_in(nodes[stats_path])
-    hard = _hard_limits_in(nodes[stats_path[: -len(_STATS)] + _LIMITS])
+    used = usage_in(nodes[stats_path], version)
+    hard = _hard_limits_in(nodes[stats_path[: -len(_STATS)] + _LIMITS], version)
     too_many = count > 0 and NO_LIMIT < hard.node_count < used.node_count + count
     too_large = data_bytes > 0 and NO_LIMIT < hard.data_bytes < used.data_bytes + data_bytes
     return too_many or too_large
@@ -106,24 +109,27 @@ def soft_excess(nodes: NodeTable) -> Iterator[tuple[str, str]]:
         place = to_visit.pop()
         to_visit += nodes[place].children or ()
         path = watched_by(place)
-        limits = None if path is None else nodes.get(f"{QUOTA}{path}{_LIMITS}")
-        if path is None or limits is None:
+        bounds = None if path is None else nodes.get(f"{QUOTA}{path}{_LIMITS}")
+        if path is None or bounds is None:
             continue
-        used, soft = usage_in(nodes[place]), _numbers_of(limits.data)
+        used = usage_in(nodes[place], versions.NEWEST)
+        soft = _numbers_of(bounds.data, versions.NEWEST)
         for name, amount in (("count", used.node_count), ("bytes", used.data_bytes)):
             limit = soft.get(name, NO_LIMIT)
             if NO_LIMIT < limit < amount:
                 yield path, f"{name} {amount} of {limit}"
 
 
-def _hard_limits_in(limits: Znode) -> Limits:
-    numbers = _numbers_of(limits.data)
+def _hard_limits_in(bounds: Znode, version: int) -> Limits:
+    numbers = _numbers_of(bounds.data, version)
     return Limits(numbers.get("countHardLimit", NO_LIMIT), numbers.get("byteHardLimit", NO_LIMIT))
 
 
-def _numbers_of(data: bytes | None) -> dict[str, int]:
+def _numbers_of(data: bytes | None, version: int) -> dict[str, int]:
     """Read `count=1,bytes=2=;byteHardLimit=3;countHardLimit=4`; leave out what is no number."""
     numbers: dict[str, int] = {}
+    if data and version >= versions.QUOTA_TEXTS_ARE_SHORT:
+        data = data[: limits.QUOTA_TEXT_BYTES_MAX]
     text = (data or b"").decode(errors="replace")
     for part in text.replace(";", ",").split(","):
         name, _, rest = part.partition("=")

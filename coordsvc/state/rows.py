@@ -6,7 +6,7 @@ row back raises ValueError, TypeError or IndexError if it is not of this layout.
 
 from __future__ import annotations
 
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordsvc.base.ids import Index, SessionId
 from coordsvc.base.values import Value
@@ -14,9 +14,8 @@ from coordsvc.state.acl import Acl, acl_of
 from coordsvc.state.events import Event, Stat
 from coordsvc.state.locks import Claim, Lock
 from coordsvc.state.sessions import Session
+from coordsvc.state.sweep import Row
 from coordsvc.state.znode import Znode
-
-Row: TypeAlias = tuple[Value, ...]
 
 NODE_FIELDS_1: Final = 13
 """Of a node's row in version 1 of the state; an ACL follows."""

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeVar
+from typing import Generic, TypeAlias, TypeVar
 
 from coordsvc.base.paths import ROOT
+from coordsvc.base.values import Value
 from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 K = TypeVar("K")
 V = TypeVar("V")
+
+Row: TypeAlias = tuple[Value, ...]
+"""One thing of the state as plain values. It shares their bytes: packed, a subtree that is deleted
+during a sweep would be copied in one go."""
 
 
 class Sweep(Generic[K, V]):
@@ -20,31 +25,31 @@ class Sweep(Generic[K, V]):
     an item while the sweep lasts, whatever the items weigh.
     """
 
-    __slots__ = ("_encode", "_keys", "_left", "_saved")
+    __slots__ = ("_keys", "_left", "_row_of", "_saved")
 
-    def __init__(self, table: dict[K, V], encode: Callable[[K, V], bytes]) -> None:
+    def __init__(self, table: dict[K, V], row_of: Callable[[K, V], Row]) -> None:
         # What has been written becomes None here; so the size stays and iterating may go on.
         self._left: dict[K, V | None] = dict(table)
         self._keys: Iterator[K] = iter(self._left)
-        self._encode = encode
-        self._saved: list[bytes] = []
+        self._row_of = row_of
+        self._saved: list[Row] = []
 
     def before_change(self, key: K) -> None:
         """Must be called before the item at `key` is changed or removed."""
         item = self._left.get(key)
         if item is not None:
             self._left[key] = None
-            self._saved.append(self._encode(key, item))
+            self._saved.append(self._row_of(key, item))
 
-    def take(self) -> bytes | None:
-        """Return the next item, encoded as it was when the sweep began; None at the end."""
+    def take(self) -> Row | None:
+        """Return the next item, as a row of what it was when the sweep began; None at the end."""
         if self._saved:
             return self._saved.pop()
         for key in self._keys:
             item = self._left[key]
             if item is not None:
                 self._left[key] = None
-                return self._encode(key, item)
+                return self._row_of(key, item)
         return None
 
 
@@ -56,16 +61,14 @@ class TreeSweep:
     carries the number of the last sweep that has read it; one made meanwhile carries it too.
     """
 
-    __slots__ = ("_encode", "_nodes", "_saved", "_to_walk", "number")
+    __slots__ = ("_nodes", "_row_of", "_saved", "_to_walk", "number")
 
-    def __init__(
-        self, nodes: NodeTable, number: int, encode: Callable[[str, Znode], bytes]
-    ) -> None:
+    def __init__(self, nodes: NodeTable, number: int, row_of: Callable[[str, Znode], Row]) -> None:
         self.number = number
         self._nodes = nodes
-        self._encode = encode
+        self._row_of = row_of
         self._to_walk = [ROOT]
-        self._saved: list[bytes] = []
+        self._saved: list[Row] = []
 
     def made(self, node: Znode) -> None:
         """Must be called of a node that was not there when the sweep began."""
@@ -76,8 +79,8 @@ class TreeSweep:
         if node.swept != self.number:
             self._saved.append(self._read(path, node))
 
-    def take(self) -> bytes | None:
-        """Return the next node, encoded as it was when the sweep began; None at the end."""
+    def take(self) -> Row | None:
+        """Return the next node, as a row of what it was when the sweep began; None at the end."""
         if self._saved:
             return self._saved.pop()
         while self._to_walk:
@@ -87,8 +90,8 @@ class TreeSweep:
                 return self._read(path, node)
         return None
 
-    def _read(self, path: str, node: Znode) -> bytes:
+    def _read(self, path: str, node: Znode) -> Row:
         node.swept = self.number
         if node.children:
             self._to_walk += reversed(node.children)
-        return self._encode(path, node)
+        return self._row_of(path, node)

@@ -20,7 +20,7 @@ from coordsvc.state import quota, versions
 from coordsvc.state.acl import Acl
 from coordsvc.state.events import Event
 from coordsvc.state.node_table import NodeTable
-from coordsvc.state.sweep import TreeSweep
+from coordsvc.state.sweep import Row, TreeSweep
 from coordsvc.state.turn import Outcome, Turn
 from coordsvc.state.znode import Numbers, Znode
 
@@ -117,7 +117,7 @@ class Tree:
             return codes.DENIED, None
         growth = len(data or b"") - len(node.data or b"")
         has_quotas = self._has_quotas
-        if has_quotas and quota.is_exceeded(self.nodes, path, count=0, data_bytes=growth):
+        if has_quotas and self._exceeds_quota(path, 0, growth):
             return codes.QUOTA_EXCEEDED, None
         if version not in (ANY_VERSION, node.version):
             return codes.BAD_VERSION, None
@@ -226,10 +226,10 @@ class Tree:
 
     # Snapshots.
 
-    def begin_sweep(self, encode: Callable[[str, Znode], bytes]) -> TreeSweep:
+    def begin_sweep(self, row_of: Callable[[str, Znode], Row]) -> TreeSweep:
         """Begin to read the tree out as it is now; set `sweep` to None when that is over."""
         self._sweeps += 1
-        self.sweep = sweep = TreeSweep(self.nodes, self._sweeps, encode)
+        self.sweep = sweep = TreeSweep(self.nodes, self._sweeps, row_of)
         return sweep
 
     # Several operations as one.
@@ -303,6 +303,11 @@ class Tree:
     def _has_quotas(self) -> bool:
         return self.version >= 2 and quota.is_in_use(self.nodes)
 
+    def _exceeds_quota(self, path: str, count: int, data_bytes: int) -> bool:
+        return quota.is_exceeded(
+            self.nodes, path, count=count, data_bytes=data_bytes, version=self.version
+        )
+
     def _refusal_of_parents(self, turn: Turn, nearest: Znode, count: int) -> Outcome | None:
         """Return why so many missing parents are not made below `nearest`; None if they are."""
         if nearest.acl is not None and not turn.may(nearest.acl, acls.CREATE):
@@ -316,9 +321,7 @@ class Tree:
         """Return why there can be no more nodes below `nearest`; None if there can."""
         if nearest.owner:
             return codes.NO_CHILDREN_FOR_EPHEMERALS, None
-        if self._has_quotas and quota.is_exceeded(
-            self.nodes, path, count=count, data_bytes=data_bytes
-        ):
+        if self._has_quotas and self._exceeds_quota(path, count, data_bytes):
             return codes.QUOTA_EXCEEDED, None
         if self.version >= 2 and self.nodes.count + count > limits.NODES_MAX:
             return codes.TOO_MANY, f"there are {self.nodes.count} nodes, of {limits.NODES_MAX}"
@@ -387,7 +390,7 @@ class Tree:
         if stats_path is None:
             return
         stats = self.nodes[stats_path]
-        used = quota.usage_in(stats)
+        used = quota.usage_in(stats, self.version)
         self._before_change(stats_path, stats)
         stats.data = quota.Usage(used.node_count + count, used.data_bytes + data_bytes).text()
 

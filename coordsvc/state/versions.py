@@ -20,7 +20,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 9
+NEWEST: Final = 10
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
@@ -29,6 +29,9 @@ DELETES_ARE_SHORT: Final = 6
 ENDINGS_ARE_SHORT: Final = 7
 PARENTS_ARE_BOUNDED: Final = 8
 CZXID_IS_CHECKED: Final = 9
+QUOTA_TEXTS_ARE_SHORT: Final = 10
+HISTORY_COUNTS_ACLS: Final = 10
+REFUSAL_SPENDS_SERIAL: Final = 10
 
 HISTORY: Final = {
     1: "the first one",
@@ -40,6 +43,7 @@ HISTORY: Final = {
     7: "a session with more than EPHEMERALS_AT_ONCE_MAX ephemerals takes several entries to end",
     8: "a transaction makes no missing parents beyond CHANGES_WITH_PARENTS_MAX changes",
     9: "CHECK_CZXID, a condition that tells a node from a later one of its name",
+    10: "QUOTA_TEXT_BYTES_MAX; ACLs count in the history; no copy of a refused request is applied",
 }
 """What each version brought."""
 

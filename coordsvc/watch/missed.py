@@ -14,6 +14,9 @@ from coordsvc.watch.table import BIRTH_AND_DEATH, matches
 
 FEW: Final = 64
 """So many events are rather looked at one by one."""
+LOOKS_BEFORE_INDEX: Final = 20_000
+"""And so many for all watches at one revision: under load each turn has another, and an index of
+the whole history takes longer to make."""
 
 _Places: TypeAlias = dict[str, list[int]]
 """Where in the history the events are that a watch of each path hears of; -1 is the last."""
@@ -26,12 +29,13 @@ class Missed:
     against ten thousand events would keep everybody waiting for seconds.
     """
 
-    __slots__ = ("_applied", "_history", "_places")
+    __slots__ = ("_applied", "_history", "_looks", "_places")
 
     def __init__(self) -> None:
         self._applied: Index = -1
         self._history: History | None = None
         self._places: dict[int, _Places] = {}  # by mode, as of one revision
+        self._looks = 0
 
     def since(
         self, revision: Index, mode: int, path: str, *, history: History, applied: Index
@@ -43,10 +47,13 @@ class Missed:
         if revision > applied:
             return None
         events = history.since(revision)
-        if events is None or len(events) <= FEW:
-            return events and [event for event in events if matches(mode, path, event)]
+        if events is None:
+            return None
         if applied != self._applied or history is not self._history:  # a rebuilt state has another
-            self._applied, self._history, self._places = applied, history, {}
+            self._applied, self._history, self._places, self._looks = applied, history, {}, 0
+        self._looks += len(events)
+        if len(events) <= FEW or self._looks <= LOOKS_BEFORE_INDEX:
+            return [event for event in events if matches(mode, path, event)]
         places = self._places.get(mode)
         if places is None:
             places = self._places[mode] = _places(mode, history.events)

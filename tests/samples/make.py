@@ -45,6 +45,7 @@ from tests.samples import (
     story_v7,
     story_v8,
     story_v9,
+    story_v10,
 )
 from tests.samples.views import meta_view, plain, view
 
@@ -61,6 +62,7 @@ STORIES = {
     "v7": (story_v7.story, 21),
     "v8": (story_v8.story, 5),
     "v9": (story_v9.story, 8),
+    "v10": (story_v10.story, 10),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

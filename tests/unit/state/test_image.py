@@ -1,3 +1,5 @@
+import tracemalloc
+
 import msgpack
 import pytest
 from hypothesis import given, settings
@@ -197,3 +199,39 @@ def test_a_retry_after_a_restore_gets_the_first_answer(cell, make_cell):
     again = other.do(session, ops.CREATE, "/a", b"", 0, False, False, 0, [], serial=1)
     assert (again.code, again.revision) == (codes.OK, first.revision)
     assert msgpack.packb(again.value) == msgpack.packb(first.value)
+
+
+def test_a_subtree_that_is_deleted_during_a_capture_is_not_copied(cell):
+    session = cell.open()
+    for number in range(20):
+        cell.put(session, f"/big/{number}", bytes(1_000_000), parents=True)
+    capture = cell.machine.capture()
+    tracemalloc.start()
+    try:
+        assert cell.delete(session, "/big", recursive=True).value == 21
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak < 1_000_000, "not even one of the values"
+    assert len(StateMachine.restore(iter(capture.next_chunk, None)).tree) == 22
+
+
+@pytest.mark.parametrize("raised", ["before", "after", "never"])
+def test_long_acls_count_in_the_history_alike_after_a_restore(cell, raised, monkeypatch):
+    monkeypatch.setattr(limits, "HISTORY_BYTES_MAX", 10_000)
+    cell.machine = StateMachine()
+    cell.internal(ops.RAISE_VERSION, 10 if raised == "before" else 9)
+    session = cell.open()
+    acl = [[31, "world", "anyone"], [1, "sasl", "x" * 1_000]]
+    cell.do(session, ops.CREATE_ACL, "/n", b"", 0, False, 0, acl)
+    for _ in range(30):
+        cell.set(session, "/n")
+    other = type(cell)(StateMachine.restore(cell.image()))
+    for each in (cell, other):
+        if raised == "after":
+            each.internal(ops.RAISE_VERSION, 10)
+        assert len(each.machine.history.events) == (31 if raised == "never" else 8)
+        for serial in range(100, 120):
+            each.do(session, ops.SET, "/n", b"", -1, [], serial=serial)
+        assert len(each.machine.history.events) == (51 if raised == "never" else 8)
+    assert other.machine.history.compacted == cell.machine.history.compacted

@@ -2,8 +2,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coordsvc.base.limits import QUOTA_TEXT_BYTES_MAX
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import quota
+from coordsvc.state import quota, versions
 from coordsvc.state.quota import Usage, usage_in, usage_of, watched_by
 from coordsvc.state.znode import Znode
 
@@ -160,7 +161,7 @@ def test_which_node_holds_stats(path, watched):
 
 @given(st.binary(max_size=60) | st.none())
 def test_any_bytes_can_stand_where_numbers_should(data):
-    usage = usage_in(Znode(data, 1, 1))
+    usage = usage_in(Znode(data, 1, 1), versions.NEWEST)
     assert isinstance(usage, Usage)
 
 
@@ -203,3 +204,22 @@ def test_to_count_for_new_stats_is_an_effort_that_ends_a_turn(cell, session):
     cell.create(session, "/a/b/c", parents=True)
     set_quota(cell, session, "/a")
     assert cell.machine.tree.effort == 3
+
+
+@pytest.mark.parametrize(
+    ("version", "beyond", "code"),
+    [(9, 1, codes.QUOTA_EXCEEDED), (10, 0, codes.QUOTA_EXCEEDED), (10, 1, codes.OK)],
+)
+def test_only_the_beginning_of_a_long_text_is_read(cell, session, version, beyond, code):
+    cell.machine._set_version(version)
+    cell.create(session, "/a")
+    set_quota(cell, session, "/a", b"countHardLimit=1".rjust(QUOTA_TEXT_BYTES_MAX + beyond, b","))
+    assert cell.create(session, "/a/b").code == code
+
+
+def test_the_longest_text_that_means_anything_is_read_whole(cell, session):
+    longest = b"-" + b"9" * 19
+    text = b"count=%s,bytes=%s=;byteHardLimit=%s;countHardLimit=%019d" % (*[longest] * 3, 1)
+    cell.create(session, "/a")
+    set_quota(cell, session, "/a", text)
+    assert cell.create(session, "/a/b").code == codes.QUOTA_EXCEEDED

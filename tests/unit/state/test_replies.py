@@ -1,3 +1,5 @@
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.replies import NOTHING, Replies
@@ -38,15 +40,18 @@ def test_a_pipelining_client_gets_each_answer_again(cell):
     assert answers == [codes.SUPERSEDED] * 3 + [codes.OK] * 3
 
 
-def test_beyond_the_bound_a_new_request_is_refused_and_not_remembered(cell, monkeypatch):
+@pytest.mark.parametrize(("version", "copy"), [(9, codes.OK), (10, codes.SUPERSEDED)])
+def test_beyond_the_bound_a_new_request_is_refused_for_good(cell, monkeypatch, version, copy):
+    cell.machine._set_version(version)
     monkeypatch.setattr(limits, "REPLIES_PER_SESSION_MAX", 2)
     session = cell.open()
     put = ("/a", b"", False, [])
     cell.do(session, ops.PUT, *put, serial=1, floor=1)
     cell.do(session, ops.PUT, *put, serial=2, floor=1)
     assert cell.do(session, ops.PUT, *put, serial=3, floor=1).code == codes.TOO_MANY
-    assert cell.do(session, ops.PUT, *put, serial=3, floor=2).code == codes.OK
-    assert cell.machine.tree.nodes["/a"].version == 2
+    assert cell.do(session, ops.PUT, *put, serial=3, floor=2).code == copy
+    assert cell.do(session, ops.PUT, *put, serial=4, floor=3).code == codes.OK
+    assert cell.machine.tree.nodes["/a"].version == 2 + (copy == codes.OK)
 
 
 def test_room_is_made_from_the_low_end():

@@ -1,16 +1,25 @@
 """What watches that come back have missed: the same as a look at every event would find."""
 
+from unittest.mock import patch
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.events import Event
 from coordsvc.state.history import History
-from coordsvc.watch.missed import FEW, Missed
+from coordsvc.watch import missed as module
+from coordsvc.watch.missed import FEW, LOOKS_BEFORE_INDEX, Missed
 from coordsvc.watch.table import matches
 
 MODES = (ops.WATCH_NODE, ops.WATCH_CHILDREN, ops.WATCH_SUBTREE)
 PATHS = ("/", "/a", "/a/b", "/a/b/c", "/ab", "/d")
+
+
+@pytest.fixture(autouse=True)
+def _index_at_once(monkeypatch):
+    monkeypatch.setattr(module, "LOOKS_BEFORE_INDEX", 0)
 
 
 def history_of(changes, per_revision=3):
@@ -66,3 +75,15 @@ def test_a_state_that_was_rebuilt_at_the_same_revision_has_other_events():
         found = missed.since(0, ops.WATCH_NODE, "/b", history=history, applied=2 * FEW)
         assert found is not None
         assert [event.path for event in found] == ["/b"] * count
+
+
+def test_an_index_is_made_only_when_many_come_back_at_one_revision(monkeypatch):
+    monkeypatch.undo()
+    history, missed = history_of([(ops.CREATED, "/a")] * 1_000, per_revision=1), Missed()
+    few = LOOKS_BEFORE_INDEX // 500
+    with patch.object(module, "_places", wraps=module._places) as indexed:
+        for applied, watches, indexes in ((1_000, few, 0), (1_001, few, 0), (1_002, 3 * few, 1)):
+            for _ in range(watches):
+                found = missed.since(500, ops.WATCH_SUBTREE, "/", history=history, applied=applied)
+                assert found == history.events[500:]
+            assert indexed.call_count == indexes
