@@ -20,7 +20,7 @@ from coordsvc_client.errors import CoordError, NodeExists, NoNode
 from coordsvc_client.model import Data, Node, Seconds, bytes_of
 from coordsvc_client.recipes.following import PAUSE_S, follow_children
 from coordsvc_client.recipes.lock import Held, Lock, acquire
-from coordsvc_client.recipes.parting import take_back, take_back_unchanged
+from coordsvc_client.recipes.parting import created, take_back, take_back_unchanged
 
 LEADER = "leader"
 NOTE_MAX = 200
@@ -77,7 +77,8 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
     held.at_end(lambda: take_back(client, node, guard=held))
     while True:
         try:
-            said = await _create(client, node, value, held)
+            saying = client.create(node, value, ephemeral=True, guard=held)
+            said = await created(saying, partial(take_back_unchanged, client))
         except NodeExists:  # of a leader whose lock was broken; the token permits to go on
             with contextlib.suppress(NoNode):
                 await client.delete(node, guard=held)
@@ -85,22 +86,6 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
             held.at_end(partial(take_back_unchanged, client, said))
             held.check()  # an outage may have outlasted the lease, though not the session
             return
-
-
-async def _create(client: TreeClient, path: str, value: bytes, held: Held) -> Node:
-    """Create the announcement. Who is cancelled before the answer comes leaves none behind."""
-
-    def take_it_back(created: asyncio.Future[Node]) -> None:
-        if not created.cancelled() and created.exception() is None:
-            take_back_unchanged(client, created.result())
-
-    creating = asyncio.ensure_future(client.create(path, value, ephemeral=True, guard=held))
-    try:
-        await asyncio.wait([creating])
-    except asyncio.CancelledError:
-        creating.add_done_callback(take_it_back)
-        raise
-    return creating.result()
 
 
 class Election:

@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from types import TracebackType
 from typing import Self, TypeAlias, cast
 
@@ -25,7 +26,7 @@ from coordsvc_client.errors import (
 )
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
-from coordsvc_client.recipes.parting import leave, take_back_own, taken_back
+from coordsvc_client.recipes.parting import created, leave, take_back_own, taken_back
 from coordsvc_client.standing import State
 from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
@@ -191,26 +192,21 @@ class Membership:
 
     async def _create(self, path: str, data: bytes) -> Node:
         """Create the node. Whoever gives up before the answer comes is to leave none behind."""
-        creating = asyncio.ensure_future(self._create_in_turn(path, data))
-        answered: set[asyncio.Future[Node]] = set()
+        client = self._client
         try:
-            answered, _ = await asyncio.wait({creating}, timeout=self._client.timeout_ms / 1000)
-        finally:
-            if not answered:
-                creating.add_done_callback(self._take_back)
-        if not answered:
-            raise Timeout(path=path)
-        return creating.result()
+            async with within(client.timeout_ms / 1000):
+                creation = self._create_in_turn(path, data)
+                return await created(creation, partial(take_back_own, client))
+        except TimeoutError as error:
+            if isinstance(error, CoordError):
+                raise
+            raise Timeout(path=path) from None
 
     async def _create_in_turn(self, path: str, data: bytes) -> Node:
         await taken_back(self._client, path)
         return await self._client.create(
             path, data, ephemeral=True, sequence=self._name is None, parents=True, timeout=ANSWER_S
         )
-
-    def _take_back(self, created: asyncio.Future[Node]) -> None:
-        if not created.cancelled() and created.exception() is None:
-            take_back_own(self._client, created.result())
 
     async def _remove_own(self, path: str) -> bool:
         """Delete the node if it is this member's of before; tell whether the name is free."""

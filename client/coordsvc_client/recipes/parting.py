@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Awaitable, Callable
 from typing import Final
 from weakref import WeakKeyDictionary
 
@@ -68,6 +69,22 @@ def take_back_own(client: TreeClient, node: Node) -> asyncio.Event:
     client.submit(ops.TXN, ([check], [[ops.DELETE, *delete]], []), answered, timeout_ms=NEVER)
     under_way.setdefault(node.path, []).append(done)
     return done
+
+
+async def created(creation: Awaitable[Node], given_up: Callable[[Node], object]) -> Node:
+    """Return the node that is being made. If the caller is cancelled, `given_up` gets it later."""
+
+    def pass_on(over: asyncio.Future[Node]) -> None:
+        if not over.cancelled() and over.exception() is None:
+            given_up(over.result())
+
+    creating = asyncio.ensure_future(creation)
+    try:
+        await asyncio.wait([creating])
+    except asyncio.CancelledError:
+        creating.add_done_callback(pass_on)
+        raise
+    return creating.result()
 
 
 async def taken_back(client: TreeClient, path: str) -> None:
