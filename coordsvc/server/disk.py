@@ -13,7 +13,8 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeAlias
@@ -155,17 +156,18 @@ class LogWriter:
 
         So many writes are appended already, and wait for the sync only.
         """
-        writes = appended
-        for job in jobs:
+        writes, rest = appended, deque(jobs)
+        while rest:
+            job = rest.popleft()
             if isinstance(job, Write):
-                self._until_there_is_room(partial(self._append, job))
+                self._until_there_is_room(partial(self._append, job), rest)
                 writes += 1
             elif isinstance(job, LogReset):
-                self._until_there_is_room(partial(self._wal.reset, job.index))
+                self._until_there_is_room(partial(self._wal.reset, job.index), rest)
             else:
                 self._wal.drop_before(job)
         started = _now()
-        self._until_there_is_room(self._wal.sync)
+        self._until_there_is_room(self._wal.sync, rest)
         return writes, _now() - started
 
     def _on_carried_out(self, work: asyncio.Future[tuple[int, float]]) -> None:
@@ -182,13 +184,20 @@ class LogWriter:
         if write.payload:
             self._wal.append(write.first, write.last, write.payload)
 
-    def _until_there_is_room(self, do: Callable[[], None]) -> None:
-        """A full disk harms nothing that is durable: wait for room and go on."""
+    def _until_there_is_room(self, do: Callable[[], None], rest: Iterable[Job]) -> None:
+        """A full disk harms nothing that is durable: wait for room and go on.
+
+        What is to be dropped behind it goes first, as its snapshot is durable: that may be all the
+        room there will ever be.
+        """
         while True:
             try:
                 do()
             except DiskFull:
                 segments = self._wal.segments
+                for job in (*rest, *self._jobs.copy()):
+                    if isinstance(job, int):
+                        self._wal.drop_before(job)
                 self._wal.remove_dropped()  # no chore is done while this waits
                 if self._wal.segments == segments and self._stop.wait(FULL_PAUSE_S):
                     raise Fatal("stopped while the disk was full") from None

@@ -280,3 +280,24 @@ async def test_dropped_segments_leave_a_full_disk_although_nothing_is_written(si
     sim.log.put([34])
     await sim.until(lambda: sim.wal.segments == 1)
     await sim.log.close()
+
+
+@pytest.mark.parametrize("comes", ["with it", "later"])
+async def test_a_write_that_waits_for_room_gets_that_of_a_drop_behind_it(sim, monkeypatch, comes):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 0.005)
+    await fill_segments(sim)
+    before = sim.written
+    sim.files.capacity -= sim.files.free_bytes()
+    writes = [write(index, bytes(3_000)) for index in range(30, 45)]
+    if comes == "with it":
+        sim.log.put([*writes, 30])
+    else:
+        sim.log.put(writes)
+        await asyncio.sleep(0.03)
+        assert sim.written == before
+        sim.log.put([30])
+    try:
+        await sim.until(lambda: sim.written == before + len(writes))
+    finally:
+        await sim.log.close()
+    assert [first for first, *_ in records(sim.files).records][-15:] == [*range(30, 45)]
