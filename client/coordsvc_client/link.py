@@ -185,6 +185,7 @@ class Link:
         self._escape: asyncio.Task[None] | None = None
         self._known_servers: tuple[str, ...] = ()
         self._connecting = self._begin_to_connect()
+        self._set_timer()  # which begins again if that is cancelled
 
     async def close(self) -> None:
         """Drop the connection and make no other."""

@@ -19,11 +19,11 @@ from typing import Final
 
 ARE_CARELESS: Final = sys.version_info < (3, 13)
 """Whether the groups of asyncio are."""
-_ERRORS: Final = {
-    "anyio._backends._asyncio": "_exceptions",
-    **({"asyncio.taskgroups": "_errors"} if ARE_CARELESS else {}),
+_NAMES: Final = {
+    "anyio._backends._asyncio": ("_exceptions", "exc_type"),
+    **({"asyncio.taskgroups": ("_errors", "et")} if ARE_CARELESS else {}),
 }
-"""By module: where its groups keep the errors of their children."""
+"""By module: where its groups keep the errors of their children, and what has ended their block."""
 _STEPS: Final = ("async_generator_asend", "async_generator_athrow", "anext_awaitable")
 """What is awaited for a step of an asynchronous generator. Only the collector is told of which."""
 
@@ -35,7 +35,14 @@ class GroupWatch:
         self._task = task
         self._dropped: Callable[[], None] | None = dropped
         self._errors: list[object] | None = None  # of the group at whose end the task waits
+        self._is_pending = False  # whether the cancellation is for whatever the task awaits next
+        self.cancelled()
         self._look()
+
+    def cancelled(self) -> None:
+        """Note that the task has been cancelled just now."""
+        self._errors = self._errors or _group_awaited(self._task)[0]
+        self._is_pending = self._task is asyncio.current_task(self._task.get_loop())
 
     def end(self) -> None:
         """Follow it no more."""
@@ -45,8 +52,11 @@ class GroupWatch:
         task, dropped = self._task, self._dropped
         if dropped is None or task.done():
             return
-        before, self._errors = self._errors, _errors_awaited(task)
-        if before and before is not self._errors:
+        before, (errors, was_thrown) = self._errors, _group_awaited(task)
+        # A group that is begun and ended while cleaning up has no cancellation to drop.
+        self._errors = errors if errors is before or was_thrown or self._is_pending else None
+        self._is_pending = self._is_pending and task is asyncio.current_task(task.get_loop())
+        if before and before is not errors:
             dropped()
         awaited: object = getattr(task, "_fut_waiter", None)
         if isinstance(awaited, asyncio.Future):
@@ -72,11 +82,12 @@ def frames_of(task: asyncio.Task[object]) -> list[FrameType]:
             return [frame for frame in reversed(frames) if frame is not None]
 
 
-def _errors_awaited(task: asyncio.Task[object]) -> list[object] | None:
-    """Return the group's own list of errors, if the task waits at the end of one."""
+def _group_awaited(task: asyncio.Task[object]) -> tuple[list[object] | None, bool]:
+    """Return the errors of the group at whose end the task waits, and whether its block raised."""
     for frame in frames_of(task):
-        name = _ERRORS.get(frame.f_globals.get("__name__", ""))
-        if name is not None and frame.f_code.co_name == "__aexit__":
-            errors: object = getattr(frame.f_locals.get("self"), name, None)
-            return errors if isinstance(errors, list) else None
-    return None
+        names = _NAMES.get(frame.f_globals.get("__name__", ""))
+        if names is not None and frame.f_code.co_name == "__aexit__":
+            errors: object = getattr(frame.f_locals.get("self"), names[0], None)
+            was_thrown = frame.f_locals.get(names[1], BaseException) is not None
+            return errors if isinstance(errors, list) else None, was_thrown
+    return None, False

@@ -306,7 +306,7 @@ class Lock:
         _LOST[task] -= 1
         pending = await self._pending_cancellation()
         others = task.uncancel() > self._cancelling
-        if others and pending is not None and is_interruption(exc):
+        if others and pending is not None and not _LOST[task] and is_interruption(exc):
             exc = None  # theirs goes on in the place of ours: a scope of anyio knows only its own
         if others and ARE_CARELESS and not _LOST[task] and is_interruption(exc or pending):
             log.warning(_MAY_BE_MISCOUNTED, self.path)

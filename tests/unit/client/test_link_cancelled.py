@@ -90,3 +90,12 @@ def test_a_holder_in_the_background_gives_all_back_when_the_program_ends():
         ended = loop.time()
     assert loop.time() - ended < 0.1
     assert (cluster.locks["/l"], cluster.sessions, cluster.pipes) == ([], {}, [])
+
+
+@virtual
+async def test_the_first_attempt_to_connect_is_begun_again_too():
+    connecting = asyncio.ensure_future(FakeCluster().connect())
+    await asyncio.sleep(0)
+    assert await cancel_the_clients_tasks() == 1
+    async with await connecting as c:
+        assert c.state is State.CONNECTED

@@ -7,6 +7,7 @@ import anyio
 import pytest
 
 from coordsvc_client import LockLost, LockNotAcquired
+from coordsvc_client.interruption import AGAIN_S, Interruption, is_interruption
 from coordsvc_client.task_groups import ARE_CARELESS
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -187,3 +188,65 @@ async def test_after_a_failure_a_lock_is_waited_for_as_before():
         await outlive_a_failure()
         with pytest.raises(LockNotAcquired):
             await b.lock("/l", wait=1).__aenter__()
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@virtual
+async def test_a_group_that_fails_while_the_body_cleans_up_does_not_cut_that_short(group):
+    cleaned = []
+
+    async def body():
+        try:
+            await asyncio.sleep(60)
+        finally:
+            with contextlib.suppress(ExceptionGroup):
+                async with group() as tasks:
+                    begin(tasks, fail_at_last)
+            cleaned.append(await asyncio.sleep(1, "all"))
+
+    task = asyncio.create_task(body())
+    await asyncio.sleep(1)
+    Interruption(task).begin()
+    await asyncio.wait([task])
+    by_python = group is asyncio.TaskGroup and not ARE_CARELESS  # which cancels again by itself
+    assert cleaned == ([] if by_python else ["all"])
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@pytest.mark.parametrize("cancelled", ["by itself", "again"])
+@virtual
+async def test_a_group_that_is_begun_later_is_followed_if_a_cancellation_meets_it(cancelled, group):
+    async def body():
+        if cancelled == "by itself":
+            Interruption(asyncio.current_task()).begin()
+        else:
+            loop.call_soon(Interruption(asyncio.current_task()).begin)
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(60)
+            await asyncio.sleep(AGAIN_S - 0.5)
+        with contextlib.suppress(ExceptionGroup):
+            async with group() as tasks:
+                begin(tasks, fail_at_last)
+        await asyncio.sleep(60)
+
+    loop = asyncio.get_running_loop()
+    began = loop.time()
+    await asyncio.wait([asyncio.create_task(body())])
+    assert loop.time() - began < 0.1 + AGAIN_S * (cancelled == "again")
+
+
+@virtual
+async def test_the_loss_of_an_outer_lock_is_not_given_up_for_a_scope_between_the_two():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        with pytest.raises(LockLost):
+            async with c.lock("/outer"):
+                with pytest.raises(asyncio.CancelledError) as seen, anyio.move_on_after(1):
+                    async with c.lock("/inner"):
+                        c.loop.call_later(0.5, c.link.conversation.claims.lose_lease)
+                        try:
+                            await asyncio.sleep(60)
+                        finally:
+                            with anyio.CancelScope(shield=True):
+                                await asyncio.sleep(1)
+                assert is_interruption(seen.value), "older scopes would swallow their own"
