@@ -4,7 +4,8 @@ import gc
 import os
 import signal
 
-from hypothesis import settings
+from hypothesis import find, settings
+from hypothesis import strategies as st
 
 # How long an example takes depends on what else the machine does: each test has its timeout.
 settings.register_profile("by timeout", deadline=None)
@@ -23,5 +24,8 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 def pytest_collection_finish() -> None:
     """Spare the collector the thousands of tests, which stay to the end: 0.2 s each time."""
+    # At its first example Hypothesis asks the collector who holds its random generator, and a
+    # frozen holder is not found (seen with CI=1, from Python 3.14 on).
+    find(st.booleans(), bool)
     gc.collect()
     gc.freeze()
