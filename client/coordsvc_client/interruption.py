@@ -80,8 +80,6 @@ class Interruption:
     def _cancel(self) -> None:
         self._count += 1
         self.task.cancel(_WHY)
-        if self._groups is not None:
-            self._groups.cancelled()
         if self._looking is not None:
             self._looking.cancel()
         if self.task is asyncio.current_task(self._loop):  # it has yet to wait for something

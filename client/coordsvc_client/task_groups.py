@@ -13,50 +13,49 @@ from __future__ import annotations
 import asyncio
 import gc
 import sys
-from collections.abc import Callable
-from types import AsyncGeneratorType, CoroutineType, FrameType
+from collections.abc import Callable, Iterator
+from types import AsyncGeneratorType, CoroutineType, FrameType, MethodType
 from typing import Final
 
 ARE_CARELESS: Final = sys.version_info < (3, 13)
 """Whether the groups of asyncio are."""
-_NAMES: Final = {
-    "anyio._backends._asyncio": ("_exceptions", "exc_type"),
-    **({"asyncio.taskgroups": ("_errors", "et")} if ARE_CARELESS else {}),
+_ERRORS: Final = {
+    "anyio._backends._asyncio": "_exceptions",
+    **({"asyncio.taskgroups": "_errors"} if ARE_CARELESS else {}),
 }
-"""By module: where its groups keep the errors of their children, and what has ended their block."""
+"""By module: where its groups keep the errors of their children."""
 _STEPS: Final = ("async_generator_asend", "async_generator_athrow", "anext_awaitable")
 """What is awaited for a step of an asynchronous generator. Only the collector is told of which."""
 
 
 class GroupWatch:
-    """Follows a cancelled task step by step, and tells when a group has dropped that."""
+    """Follows a cancelled task step by step, and tells when a group has dropped that.
+
+    Also one that fails while the task cleans up: its error takes the place of the cancellation
+    that is on its way out. Python 3.13 does the same.
+    """
 
     def __init__(self, task: asyncio.Task[object], dropped: Callable[[], None]) -> None:
         self._task = task
         self._dropped: Callable[[], None] | None = dropped
         self._errors: list[object] | None = None  # of the group at whose end the task waits
-        self._is_pending = False  # whether the cancellation is for whatever the task awaits next
-        self.cancelled()
+        self._entered: list[tuple[object, list[object]]] = []
         self._look()
-
-    def cancelled(self) -> None:
-        """Note that the task has been cancelled just now."""
-        self._errors = self._errors or _group_awaited(self._task)[0]
-        self._is_pending = self._task is asyncio.current_task(self._task.get_loop())
 
     def end(self) -> None:
         """Follow it no more."""
         self._dropped = self._errors = None
+        self._entered = []
 
     def _look(self, _woken_by: object = None) -> None:
         task, dropped = self._task, self._dropped
         if dropped is None or task.done():
             return
-        before, (errors, was_thrown) = self._errors, _group_awaited(task)
-        # A group that is begun and ended while cleaning up has no cancellation to drop.
-        self._errors = errors if errors is before or was_thrown or self._is_pending else None
-        self._is_pending = self._is_pending and task is asyncio.current_task(task.get_loop())
-        if before and before is not errors:
+        before, self._errors = self._errors, _errors_awaited(task)
+        # Asyncio's does not wait at its end if all children are done. It lets go of their errors.
+        has_raised = any(errors and _errors_of(group) is None for group, errors in self._entered)
+        self._entered = _groups_entered(task) if ARE_CARELESS else []
+        if has_raised or (before and before is not self._errors):
             dropped()
         awaited: object = getattr(task, "_fut_waiter", None)
         if isinstance(awaited, asyncio.Future):
@@ -67,27 +66,46 @@ class GroupWatch:
 
 def frames_of(task: asyncio.Task[object]) -> list[FrameType]:
     """Return where the task waits: the innermost coroutine or generator first."""
-    frames: list[FrameType | None] = []
+    return [frame for _, frame in reversed(list(_waiters(task))) if frame is not None]
+
+
+def _waiters(task: asyncio.Task[object]) -> Iterator[tuple[object, FrameType | None]]:
+    """Yield the coroutines and generators in which the task waits, from the outermost on."""
     awaited: object = task.get_coro()
     while True:
         if isinstance(awaited, CoroutineType):
-            frames.append(awaited.cr_frame)
+            yield awaited, awaited.cr_frame
             awaited = awaited.cr_await
         elif isinstance(awaited, AsyncGeneratorType):
-            frames.append(awaited.ag_frame)
+            yield awaited, awaited.ag_frame
             awaited = awaited.ag_await
         elif type(awaited).__name__ in _STEPS:
             awaited = next(iter(gc.get_referents(awaited)), None)
         else:
-            return [frame for frame in reversed(frames) if frame is not None]
+            return
 
 
-def _group_awaited(task: asyncio.Task[object]) -> tuple[list[object] | None, bool]:
-    """Return the errors of the group at whose end the task waits, and whether its block raised."""
+def _errors_awaited(task: asyncio.Task[object]) -> list[object] | None:
+    """Return the group's own list of errors, if the task waits at the end of one."""
     for frame in frames_of(task):
-        names = _NAMES.get(frame.f_globals.get("__name__", ""))
-        if names is not None and frame.f_code.co_name == "__aexit__":
-            errors: object = getattr(frame.f_locals.get("self"), names[0], None)
-            was_thrown = frame.f_locals.get(names[1], BaseException) is not None
-            return errors if isinstance(errors, list) else None, was_thrown
-    return None, False
+        name = _ERRORS.get(frame.f_globals.get("__name__", ""))
+        if name is not None and frame.f_code.co_name == "__aexit__":
+            return _errors_of(frame.f_locals.get("self"), name)
+    return None
+
+
+def _groups_entered(task: asyncio.Task[object]) -> list[tuple[object, list[object]]]:
+    """Return the task's own groups of asyncio that a variable or a `with` of it holds."""
+    held = gc.get_referents(*(waiter for waiter, _ in _waiters(task)))
+    return [
+        (group, errors)
+        for group in (one.__self__ if type(one) is MethodType else one for one in held)
+        if issubclass(type(group), asyncio.TaskGroup)  # `isinstance` would wake lazy proxies
+        and getattr(group, "_parent_task", None) is task
+        and (errors := _errors_of(group)) is not None
+    ]
+
+
+def _errors_of(group: object, name: str = "_errors") -> list[object] | None:
+    errors: object = getattr(group, name, None)
+    return errors if isinstance(errors, list) else None

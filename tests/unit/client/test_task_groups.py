@@ -190,26 +190,113 @@ async def test_after_a_failure_a_lock_is_waited_for_as_before():
             await b.lock("/l", wait=1).__aenter__()
 
 
-@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
-@virtual
-async def test_a_group_that_fails_while_the_body_cleans_up_does_not_cut_that_short(group):
-    cleaned = []
+async def fail_when(told):
+    await told.wait()
+    raise ValueError
 
-    async def body():
+
+async def begun_while_cleaning_up(group):
+    try:
+        await asyncio.sleep(60)
+    finally:
+        async with group() as tasks:
+            begin(tasks, fail_at_last)
+
+
+async def closed_while_cleaning_up(group):
+    told, stack = asyncio.Event(), contextlib.AsyncExitStack()
+    begin(await stack.enter_async_context(group()), lambda: fail_when(told))
+    try:
+        await asyncio.sleep(60)
+    finally:
+        told.set()
+        await stack.aclose()
+
+
+async def left_without_waiting(group):
+    told = asyncio.Event()
+    async with group() as tasks:
+        begin(tasks, lambda: fail_when(told))
         try:
             await asyncio.sleep(60)
         finally:
-            with contextlib.suppress(ExceptionGroup):
-                async with group() as tasks:
-                    begin(tasks, fail_at_last)
-            cleaned.append(await asyncio.sleep(1, "all"))
+            told.set()
+            await asyncio.sleep(0.1)
+
+
+async def left_through_a_generator(group):
+    await left_without_waiting(lambda: in_a_generator(group))
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@pytest.mark.parametrize(
+    "step",
+    [
+        begun_while_cleaning_up,
+        closed_while_cleaning_up,
+        left_without_waiting,
+        left_through_a_generator,
+    ],
+)
+@virtual
+async def test_a_group_that_fails_while_the_body_cleans_up_does_not_let_it_go_on(step, group):
+    went_on = []
+
+    async def body():
+        with contextlib.suppress(ExceptionGroup):
+            await step(group)
+        went_on.append(await asyncio.sleep(0.01))
 
     task = asyncio.create_task(body())
     await asyncio.sleep(1)
     Interruption(task).begin()
     await asyncio.wait([task])
-    by_python = group is asyncio.TaskGroup and not ARE_CARELESS  # which cancels again by itself
-    assert cleaned == ([] if by_python else ["all"])
+    assert (task.cancelled(), went_on) == (True, [])
+
+
+@pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
+@pytest.mark.parametrize("turns", range(6))
+@virtual
+async def test_nor_does_an_only_child_that_fails_as_the_lock_is_lost(turns, group):
+    told, went_on = asyncio.Event(), []
+
+    async def body():
+        with contextlib.suppress(ExceptionGroup):
+            async with group() as tasks:
+                begin(tasks, lambda: fail_when(told))
+                await asyncio.sleep(60)
+        went_on.append(await asyncio.sleep(0.01))
+
+    task = asyncio.create_task(body())
+    await asyncio.sleep(1)
+    told.set()
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    Interruption(task).begin()
+    await asyncio.wait([task])
+    assert (task.cancelled(), went_on) == (True, [])
+
+
+@virtual
+async def test_the_failure_of_another_tasks_group_does_not_cut_cleaning_up_short():
+    told, cleaned = asyncio.Event(), []
+
+    async def body(_tasks):
+        try:
+            await asyncio.sleep(60)
+        finally:
+            told.set()
+            for _ in range(3):
+                cleaned.append(await asyncio.sleep(0.1))
+
+    with contextlib.suppress(ExceptionGroup):
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(fail_when(told))
+            task = asyncio.create_task(body(tasks))
+            await asyncio.sleep(1)
+            Interruption(task).begin()
+    await asyncio.wait([task])
+    assert len(cleaned) == 3
 
 
 @pytest.mark.parametrize("group", [asyncio.TaskGroup, anyio.create_task_group])
