@@ -13,6 +13,7 @@ import contextlib
 import random
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -163,7 +164,15 @@ class Turns:
         is_slow = load.subject == "lock" and load.outstanding > BRISK_LOCKS_MAX
         turn = partial(driver.drive, load, self._seconds * (LONGER if is_slow else 1))
         others = [pid for other in self._drivers if other is not driver for pid in other.pids]
-        found = calm.undisturbed(turn, others, self._say)
+        errors = 0
+
+        def counted() -> Measure:
+            nonlocal errors
+            found = turn()
+            errors += found.errors  # a turn that is taken again does not undo them
+            return replace(found, errors=errors)
+
+        found = calm.undisturbed(counted, others, self._say)
         self.measures.setdefault((load, driver.name), []).append(found)
 
     def _measure_bare(self, load: Load) -> None:

@@ -123,7 +123,7 @@ def _node_bytes(peer: Peer) -> float:
     """Return by how many bytes a node grows for each node of the tree."""
     peer.load("fill", "-n", workloads.KEYS)
     before = _sizes(peer)
-    peer.load("fill", "-n", NODES_OF_TREE)
+    peer.load("fill", "-n", workloads.KEYS + NODES_OF_TREE)  # it begins with the same names again
     time.sleep(memory.SETTLE_S)
     return mean(a - b for a, b in zip(_sizes(peer), before, strict=True)) / NODES_OF_TREE
 

@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
+import threading
+import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import cast
 from unittest.mock import AsyncMock, MagicMock, Mock
@@ -25,6 +28,7 @@ from tests.bench import (
     report,
     watchers,
     workloads,
+    zookeeper,
 )
 from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
@@ -125,6 +129,21 @@ def test_calm_is_waited_for_in_looks_in_a_row_and_not_for_ever(clock: Clock) -> 
     assert clock.now == 66
 
 
+def test_what_failed_in_a_turn_that_is_taken_again_is_not_forgotten(clock: Clock) -> None:
+    ours, other = services = [Noting(OURS, 1, clock), Noting("b", 2, clock)]
+    drive, errors, load = ours.drive, [3, 0], Load("write", 64)
+
+    def disturbed_at_first(load: Load, seconds: float) -> Measure:
+        if errors[0]:
+            other.drive(load, seconds)
+        return replace(drive(load, seconds), errors=errors.pop(0))
+
+    ours.drive = disturbed_at_first
+    turns = turns_of(services, 1)
+    turns.take([load])
+    assert (len(ours.turns), turns.measures[load, OURS][0].errors) == (2, 3)
+
+
 def test_each_service_is_measured_among_its_own_idle_sessions_and_no_others(clock: Clock) -> None:
     services = [Noting("a", 1, clock), Noting("b", 2, clock)]
     loads = [Load("write", 64, idle_sessions=9), Load("read", 64, idle_sessions=9)]
@@ -187,6 +206,18 @@ def test_restarts_take_turns_in_changing_order_and_wait_for_the_others_to_calm_d
     rounds = [turns[at : at + 2] for at in range(0, 80, 2)]
     assert all(each in ([first, second], [second, first]) for each in rounds)
     assert 0 < rounds.count([first, second]) < 40
+
+
+def test_a_write_that_is_held_through_an_outage_shows_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(zookeeper.failover, "BEFORE_S", 0.05)
+    monkeypatch.setattr(zookeeper.failover, "AFTER_S", 0.1)
+    ended = threading.Event()
+
+    def write() -> None:
+        ended.wait()
+        time.sleep(0.3)
+
+    assert zookeeper.outage_of(write, ended.set) >= 0.3
 
 
 def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:

@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
+import logging
+import os
 import random
-from collections.abc import Iterator
+import signal
+import threading
+import time
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
+
+from kazoo.client import KazooClient
+from kazoo.exceptions import ConnectionLoss, SessionExpiredError
+from kazoo.retry import KazooRetry
 
 from tests.bench import calm, failover
 from tests.bench.against import require_alike
@@ -16,11 +26,16 @@ from tests.bench.comparison import OURS, Comparison, figure_of
 from tests.bench.driven import Driven, unless_it_stands_still
 from tests.bench.figures import Measure, Summary
 from tests.bench.goals import Figure, Load, Row
+from tests.bench.load import STEADY_PAUSE_S
 from tests.bench.nodes import Nodes
 from tests.bench.peers import Peer, find_folder
 from tests.bench.report import print_comparisons, write_results
+from tests.bench.workloads import VALUE_BYTES
 
 THEIRS: Final = "zookeeper"
+SESSION_S: Final = 30  # outlasts any outage here
+QUIET: Final = logging.getLogger("outage")
+QUIET.setLevel(logging.ERROR)  # kazoo tells of every attempt
 LOADS: Final = {"write": "put", "read": "sread", "synced read": "lread"}
 """What the load generator calls each workload."""
 
@@ -130,11 +145,45 @@ def compare_outages(
             side.warm_up_writes()
             for subject, comparison in found.items():
                 for _ in range(rounds):
-                    silent = subject == "silence"
-                    seconds = side.outage_s(silent=silent, before_s=failover.BEFORE_S)
-                    comparison.add(service, seconds)
+                    comparison.add(service, _outage_s(side, silent=subject == "silence"))
         print(f"  outages of {service}: done", flush=True)
     yield from found.values()
+
+
+def _outage_s(side: Driven, *, silent: bool) -> float:
+    """Return the outage that kazoo sees at the followers; then start the leader again.
+
+    The load generator would miss one through which a write is held, as our followers do it.
+    """
+    at_once = KazooRetry(max_tries=-1, delay=0.01, backoff=1, max_jitter=0)
+    followers = ",".join(a for a in side.addresses if a != side.leader_address)
+    client = KazooClient(followers, timeout=SESSION_S, connection_retry=at_once, logger=QUIET)
+    client.start()
+    try:
+        client.ensure_path("/outage")
+        seconds = outage_of(
+            lambda: client.set("/outage", b"v" * VALUE_BYTES),
+            lambda: os.kill(side.leader_pid, signal.SIGSTOP if silent else signal.SIGKILL),
+        )
+    finally:
+        client.stop()
+        client.close()
+    side.start_leader_again()
+    return seconds
+
+
+def outage_of(write: Callable[[], object], end_leader: Callable[[], None]) -> float:
+    """Return the longest time without an answer after `end_leader`, which comes at any moment."""
+    signalled, moments = time.time() + failover.BEFORE_S, list[float]()
+    ending = threading.Timer(failover.BEFORE_S, end_leader)
+    ending.start()
+    while not moments or moments[-1] < signalled + failover.AFTER_S:
+        with contextlib.suppress(ConnectionLoss, SessionExpiredError):
+            write()
+            moments.append(time.time())
+        time.sleep(STEADY_PAUSE_S)
+    ending.join()
+    return failover.outage_s(signalled, moments, moments[-1])
 
 
 def main(options: argparse.Namespace) -> None:
