@@ -41,8 +41,9 @@ class Compaction:
     """Counts what has been logged since the last snapshot."""
 
     __slots__ = (
-        "_bytes", "_bytes_before", "_is_quiet", "_look_at", "_not_before", "_seen", "_settings",
-        "asked", "failures", "full_at", "last", "lost", "overtaken", "running",
+        "_bytes", "_bytes_before", "_bytes_past_mark", "_is_quiet", "_look_at", "_mark",
+        "_mark_before", "_not_before", "_seen", "_settings", "asked", "failures", "full_at", "last",
+        "lost", "overtaken", "running",
     )  # fmt: skip
 
     def __init__(self, settings: CompactionSettings, last: Index) -> None:
@@ -52,6 +53,11 @@ class Compaction:
         self._bytes = 0
         self._bytes_before = 0
         """Logged before the snapshot that is being written: they count again if it fails."""
+        self._mark_before: Index = 0
+        self._mark = last
+        """Two snapshots with at least LOG_BYTES_KEPT_BEHIND between them."""
+        self._bytes_past_mark = 0
+        """Logged from there to the latest snapshot."""
         self._not_before: Millis = 0
         self._look_at: Millis = 0
         self._seen = last  # what was applied at the last look
@@ -128,10 +134,16 @@ class Compaction:
         self._reached(index)
 
     def taken(self, index: Index) -> Index:
-        """The snapshot is durable; return the index up to which the log may be dropped."""
+        """The snapshot is durable; return the index up to which the log may be dropped.
+
+        Long entries are kept only back to an earlier snapshot: 10,000 of them could be 10 GB.
+        """
         self.running = False
         self._reached(index)
-        return max(0, index - self._settings.entries_kept)
+        self._bytes_past_mark += self._bytes_before
+        if self._bytes_past_mark >= limits.LOG_BYTES_KEPT_BEHIND:
+            self._mark_before, self._mark, self._bytes_past_mark = self._mark, index, 0
+        return max(self._mark_before, index - self._settings.entries_kept)
 
     def _reached(self, index: Index) -> None:
         self.lost = False

@@ -68,6 +68,8 @@ def _recover(wal: WriteAheadLog, vault: Vault, bootstrap: Membership, origin: Or
     if rebuilt is None or (not entries and log.last_index != meta.index):
         # A crash came before the log was reset behind an installed snapshot. What is left of it
         # must go, or the next entries would stand behind ones that contradict the snapshot.
+        wal.drop_before(meta.index)
+        wal.remove_dropped()  # first: a reset takes room, and the disk may be full
         wal.reset(meta.index)
     state = HardState(0, None) if log.state is None else decode_hard_state(log.state)
     log.records = []  # they may be large, and are held in `entries` now

@@ -92,7 +92,8 @@ class SnapshotTraffic:
         self.look_at = 0
         if meta.index > self._raft.snapshot.index:  # else a newer one was installed meanwhile
             self._raft.compact(meta, through)
-            effects.drop_log_before = max(effects.drop_log_before, through + 1)
+            # By the term of its last entry a start tells whether what follows on disk counts.
+            effects.drop_log_before = max(effects.drop_log_before, min(through + 1, meta.index))
         waiting, self._waiting = self._waiting, {}
         for peer in waiting:
             self.send_to(peer, now, effects)

@@ -163,7 +163,7 @@ class LogWriter:
                 self._until_there_is_room(partial(self._append, job), rest)
                 writes += 1
             elif isinstance(job, LogReset):
-                self._until_there_is_room(partial(self._wal.reset, job.index), rest)
+                self._until_there_is_room(partial(self._wal.reset, job.index), (job, *rest))
             else:
                 self._wal.drop_before(job)
         started = _now()
@@ -187,8 +187,8 @@ class LogWriter:
     def _until_there_is_room(self, do: Callable[[], None], rest: Iterable[Job]) -> None:
         """A full disk harms nothing that is durable: wait for room and go on.
 
-        What is to be dropped behind it goes first, as its snapshot is durable: that may be all the
-        room there will ever be.
+        What a drop or a reset in the queue makes void goes first, as its snapshot is durable: that
+        may be all the room there will ever be.
         """
         while True:
             try:
@@ -196,8 +196,8 @@ class LogWriter:
             except DiskFull:
                 segments = self._wal.segments
                 for job in (*rest, *self._jobs.copy()):
-                    if isinstance(job, int):
-                        self._wal.drop_before(job)
+                    if not isinstance(job, Write):
+                        self._wal.drop_before(job if isinstance(job, int) else job.index)
                 self._wal.remove_dropped()  # no chore is done while this waits
                 if self._wal.segments == segments and self._stop.wait(FULL_PAUSE_S):
                     raise Fatal("stopped while the disk was full") from None

@@ -337,7 +337,7 @@ class PeerSocket(asyncio.Protocol):
                     self.turned_away = True
             if not messages:
                 replica.raft.part_came(peer, now)
-        except AssertionError as doubt:
+        except Exception as doubt:  # noqa: BLE001 - what is half done must not be built on
             links.driver.fail(doubt)
         links.driver.respond()
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.replica.compaction import (
     ENTRIES_PER_NODE,
     QUIET_SHARE,
@@ -45,6 +46,23 @@ def test_one_is_written_at_a_time(compaction):
     assert compaction.taken(600) == 590, "some entries are kept for followers a little late"
     assert compaction.last == 600
     assert not compaction.is_due(601, 0, 1)
+
+
+@pytest.mark.parametrize(
+    ("between", "dropped"),
+    [
+        (limits.LOG_BYTES_KEPT_BEHIND, [500, 501, 502, 503]),
+        (limits.LOG_BYTES_KEPT_BEHIND - 1, [491, 500, 500, 502]),
+        (limits.LOG_BYTES_KEPT_BEHIND // 5, [491, 492, 493, 494]),
+    ],
+)
+def test_long_entries_are_kept_only_back_to_an_earlier_snapshot(compaction, between, dropped):
+    def snapshot(index):
+        compaction.logged(between)
+        compaction.started()
+        return compaction.taken(index)
+
+    assert [snapshot(index) for index in range(501, 505)] == dropped
 
 
 def test_a_late_one_does_not_move_back(compaction):

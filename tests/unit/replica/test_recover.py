@@ -71,6 +71,15 @@ def test_term_vote_and_entries_behind_the_snapshot_come_back(disk):
     assert disk.wal.recovered.records == [], "not held twice"
 
 
+def test_a_full_disk_does_not_keep_an_overtaken_log_from_being_emptied(disk):
+    for first in range(1, 3_000, 100):
+        disk.entries(first, *[1] * 100)
+    disk.snapshot(4_000, 2)
+    disk.log.capacity -= disk.log.free_bytes()
+    assert disk.recover().raft.entries == []
+    assert (disk.wal.last_index, disk.wal.segments) == (4_000, 1)
+
+
 @pytest.mark.parametrize("terms", [(1, 1), (1, 1, 1, 1, 1), (1, 1, 1, 1, 1, 1, 1)])
 def test_a_log_that_an_installed_snapshot_overtook_is_emptied(disk, terms):
     """Or what is acknowledged next would be thrown away at the start after the next."""

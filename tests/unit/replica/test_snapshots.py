@@ -65,6 +65,11 @@ def test_a_durable_snapshot_lets_the_log_go_but_for_what_late_followers_need(
     assert effects.drop_log_before == 31
 
 
+def test_the_last_entry_of_a_snapshot_stays_on_disk_to_tell_whether_the_rest_counts(raft, effects):
+    SnapshotTraffic(raft, Compaction(CompactionSettings(entries_kept=0), 0)).taken(META, 0, effects)
+    assert (raft.calls, effects.drop_log_before) == ([("compact", 50, 50)], 50)
+
+
 @pytest.mark.parametrize(
     ("size", "kept_from"), [(limits.LOG_BYTES_HELD_MAX, 51), (limits.LOG_BYTES_HELD_MAX + 1, 181)]
 )

@@ -301,3 +301,19 @@ async def test_a_write_that_waits_for_room_gets_that_of_a_drop_behind_it(sim, mo
     finally:
         await sim.log.close()
     assert [first for first, *_ in records(sim.files).records][-15:] == [*range(30, 45)]
+
+
+@pytest.mark.parametrize("ahead", [0, 15])
+async def test_on_a_full_disk_a_reset_gets_the_room_of_what_it_makes_void(sim, monkeypatch, ahead):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 0.005)
+    monkeypatch.setattr(sim.log, "_maybe_do_chore", lambda: None)  # no segment lies ready
+    sim.log.put([write(index, bytes(3_000)) for index in range(1, 30)])
+    await sim.until(lambda: sim.written == 29)
+    sim.files.capacity -= sim.files.free_bytes()
+    writes = [write(index, bytes(3_000)) for index in range(30, 30 + ahead)]
+    sim.log.put([*writes, LogReset(100), write(101)])
+    try:
+        await sim.until(lambda: sim.written == 30 + ahead)
+    finally:
+        await sim.log.close()
+    assert [first for first, *_ in records(sim.files).records] == [101]

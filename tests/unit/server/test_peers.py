@@ -229,11 +229,12 @@ async def test_nonsense_behind_the_greeting_ends_the_link(ports):
     await finish(b)
 
 
-async def test_a_failed_assertion_about_a_message_stops_the_node(ports):
+@pytest.mark.parametrize("error", [AssertionError("rule"), KeyError("half done")])
+async def test_an_error_about_a_message_stops_the_node(ports, error):
     b = End("b", ports)
     await b.start()
     peer = await Stranger.dial(b, "a")
-    b.driver.replica.error = AssertionError("rule")
+    b.driver.replica.error = error
     peer.say(1)
     await b.until(lambda: b.driver.fatal)
     peer.writer.close()
