@@ -193,6 +193,7 @@ def multi_of(reader: Reader, who: Who) -> tuple[list[Value], list[int]]:
             step = step_of(op, reader, who)
         except RefusedError as refused:
             step = [ops.REFUSE, refused.code]
+            who = ()  # no later step is reached: to write `auth` out in each could take seconds
         steps.append(step)
         if step[0] == ops.CREATE_ACL:
             room -= len(pack(step[-1]))

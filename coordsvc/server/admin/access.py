@@ -119,7 +119,7 @@ class Access:
         for host in self._book.peer_hosts():
             try:
                 found = await loop.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-            except OSError:
+            except (OSError, ValueError):  # the latter for what is no name: `db..example`
                 continue  # a member that cannot be found cannot be who asks
             numbers.update(str(each[4][0]) for each in found)
         return numbers

@@ -7,7 +7,7 @@ from typing import Final
 
 from aiohttp import web
 
-from coordsvc.base import paths
+from coordsvc.base import limits, paths
 from coordsvc.base.vocabulary import messages, ops
 from coordsvc.server.admin.asking import consistency_of, limit_of, number_of
 from coordsvc.server.admin.views import Json
@@ -38,14 +38,16 @@ class Changes:
         history = (await self._local.caught_up(*consistency_of(request))).machine.history
         complete_after = max(after, history.compacted)
         shown: list[Json] = []
+        room = limits.PAGE_BYTES_MAX
         for event in reversed(history.events):
             if event.revision <= after:
                 break
             if not paths.is_within(event.path, prefix):
                 continue
-            if len(shown) == limit:
+            if len(shown) == limit or room <= 0:
                 complete_after = event.revision
                 break
+            room -= len(event.path.encode())
             shown.append(_view(event))
         return web.json_response({"changes": shown, "complete_after": complete_after})
 

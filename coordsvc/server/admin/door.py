@@ -22,6 +22,8 @@ from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, first_byte, taken_from
 
 CONNECTIONS_MAX: Final = 48
 """At all HTTP ports of a node together."""
+LEAVING_MAX: Final = CONNECTIONS_MAX // 2
+"""Of those that were asked to leave, so many may still be reading their answers."""
 ACCEPTED_AT_ONCE: Final = 16
 """By each port in one turn of the loop, before they are counted."""
 KEEP_ALIVE_S: Final = 75.0
@@ -56,7 +58,8 @@ class Door:
         self._runners: list[web.AppRunner] = []
         self._ports: list[asyncio.Server] = []
         self._busy: set[web.RequestHandler] = set()
-        self._leaving: set[web.RequestHandler] = set()
+        self._leaving: dict[web.RequestHandler, asyncio.Transport | None] = {}
+        """In the order in which they were asked to."""
         self._agreeing: dict[asyncio.Task[None], None] = {}
         """With connections that have yet to agree on a key, in the order in which they came."""
 
@@ -133,7 +136,10 @@ class Door:
         inside = [
             one for runner in self._runners if runner.server for one in runner.server.connections
         ]
-        self._leaving &= set(inside)
+        self._leaving = {one: line for one, line in self._leaving.items() if one in inside}
+        for line in list(self._leaving.values())[:-LEAVING_MAX]:
+            if line is not None:
+                line.abort()  # who never reads would stay for ever
         count = len(inside) + len(self._agreeing)
         if count - len(self._leaving) < CONNECTIONS_MAX:
             return True
@@ -141,7 +147,7 @@ class Door:
             return False  # over TLS a farewell takes its time
         for one in inside:
             if one not in self._busy and one not in self._leaving:
-                self._leaving.add(one)
+                self._leaving[one] = one.transport
                 one.force_close()  # what it was answered still leaves
                 return True
         for task in self._agreeing:

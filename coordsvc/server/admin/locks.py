@@ -6,7 +6,7 @@ from typing import Final
 
 from aiohttp import web
 
-from coordsvc.base import paths
+from coordsvc.base import limits, paths
 from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.server.admin import views
@@ -59,13 +59,14 @@ class Locks:
             limit,
         )
         shown: list[Json] = []
-        room = CLAIMS_MAX
+        room, room_bytes = CLAIMS_MAX, limits.PAGE_BYTES_MAX
         for path in page:
-            if room <= 0:  # thousands may wait for each
+            if room <= 0 or room_bytes <= 0:  # thousands may wait for each
                 more = page[len(shown) - 1]
                 break
             live = machine.locks.by_path[path]
             room -= len(live.holders) + len(live.queue)
+            room_bytes -= len(path.encode())
             shown.append(views.lock(machine, path))
         return web.json_response({"locks": shown, "next": more})
 
@@ -87,7 +88,7 @@ class Locks:
             path=path, by=request.remote, note=note, code=applied.code, holders=applied.value,
         )  # fmt: skip
         if applied.code != codes.OK:
-            raise problem_of(applied.code, f"there is no lock {path}")
+            raise problem_of(applied.code, f"the lock {path} was not broken")
         return web.json_response({"path": path, "broken": applied.value})
 
     async def check(self, request: web.Request) -> web.Response:

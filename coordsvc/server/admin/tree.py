@@ -72,7 +72,7 @@ class Tree:
 
 
 class Page:
-    """One answer about a part of the tree: bounded in nodes, and in bytes of data."""
+    """One answer about a part of the tree: bounded in nodes, and in bytes of paths and data."""
 
     def __init__(self, nodes_max: int, *, with_data: bool) -> None:
         self._nodes_left = nodes_max
@@ -89,6 +89,7 @@ class Page:
             "stat": views.stat(node),
             "lock": {"holders": held, "waiters": waiting},
         }
+        self._bytes_left -= len(path.encode())
         if self._with_data:
             self._bytes_left -= len(node.data or b"")
             view |= views.data(node.data)

@@ -270,3 +270,11 @@ def test_a_node_with_a_native_lock_is_not_empty(house, guest):
     )
     house.turn()
     assert guest.delete("/l").error == numbers.NOT_EMPTY
+
+
+def test_behind_a_step_that_is_refused_auth_is_not_written_out():
+    mine = [records.AclEntry(31, "auth", "")]
+    steps = [create("/a", acl=mine), create("/b", acl=[]), create("/c", acl=mine)]
+    body = b"".join(records.pack_multi_header(op, done=False, error=-1) + b for op, b in steps)
+    (_, found), _ = writes.multi_of(Reader(body + records.MULTI_END), (("digest", "u:x"),))
+    assert [step[0] for step in found] == [ops.CREATE_ACL, ops.REFUSE, ops.REFUSE]

@@ -20,7 +20,7 @@ class Request:
 
 class Book:
     def peer_hosts(self):
-        return ["10.0.0.1", "10.0.0.2", "no-such-host.invalid"]
+        return ["10.0.0.1", "10.0.0.2", "no-such-host.invalid", "db..example"]
 
     def http_hosts(self):
         return ["n1.example"]

@@ -1,5 +1,6 @@
 """The latest changes over HTTP."""
 
+from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 
 
@@ -35,3 +36,10 @@ async def test_what_the_history_has_forgotten_is_not_said_to_be_here(node):
     node.machine.history.forget(revision)
     _, seen = await node.get("/v1/changes")
     assert seen == {"changes": [], "complete_after": revision}
+
+
+async def test_the_list_is_cut_where_paths_are_very_long(node, monkeypatch):
+    revisions = [await node.create("/" + name + "é" * 300) for name in "abc"]
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
+    _, seen = await node.get("/v1/changes")
+    assert (len(seen["changes"]), seen["complete_after"]) == (2, revisions[0])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import ssl
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import aiohttp
@@ -33,8 +33,15 @@ async def site():
         await gate.wait()
         return web.Response(text="slow")
 
+    async def long(request):
+        request.transport.get_extra_info("socket").setsockopt(
+            socket.SOL_SOCKET, socket.SO_SNDBUF, 1
+        )
+        return web.Response(body=bytes(200_000))
+
     app = web.Application(middlewares=[door.attend])
     app.add_routes([web.get("/quick", quick), web.get("/slow", slow), web.post("/quick", quick)])
+    app.add_routes([web.get("/long", long)])
     await door.open(app, "127.0.0.1", 0)
     yield door, door.addresses[0], gate
     await door.close()
@@ -86,6 +93,20 @@ async def test_however_many_come_only_so_many_stay(site, connect):
     async with asyncio.timeout(5):
         for reader, _ in silent[: 2 * CONNECTIONS_MAX]:
             assert await reader.read() == b""
+
+
+async def test_those_who_do_not_read_their_answers_shut_nobody_out(site):
+    _, address, _ = site
+    loop = asyncio.get_running_loop()
+    with ExitStack() as deaf:
+        for _ in range(2 * CONNECTIONS_MAX + 4):
+            one = deaf.enter_context(socket.socket())
+            one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+            one.setblocking(False)
+            await loop.sock_connect(one, address)
+            await loop.sock_sendall(one, b"GET /long HTTP/1.1\r\nHost: here\r\n\r\n")
+            assert await loop.sock_recv(one, 1) == b"H"
+        assert await get(address, "/quick") == "quick"
 
 
 async def test_who_is_being_answered_stays_and_others_are_refused_meanwhile(site, connect):

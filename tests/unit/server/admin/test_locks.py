@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coordsvc.base import limits
 from coordsvc.server.admin import locks
 
 
@@ -77,3 +78,12 @@ async def test_a_token_is_valid_until_the_lock_is_lost(node):
     seen = await (await node.http.post("/v1/fence/check", json=asked)).json()
     assert seen["valid"] is False
     assert seen["revision"] > token
+
+
+async def test_a_page_ends_where_paths_are_very_long(node, monkeypatch):
+    session = await node.open_session()
+    for name in "abc":
+        await node.acquire("/" + name + "é" * 300, session)
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
+    _, seen = await node.get("/v1/locks")
+    assert (len(seen["locks"]), seen["next"][:2]) == (2, "/b")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 
 
@@ -101,3 +102,11 @@ async def test_a_bad_path_is_refused_with_the_reason(node):
     status, problem = await node.get("/v1/tree/a%00b")
     assert (status, problem["code"]) == (400, "bad_path")
     assert "control" in problem["detail"]
+
+
+async def test_a_page_ends_where_paths_are_very_long(node, monkeypatch):
+    for name in "abc":
+        await node.create("/top/" + name + "é" * 300)
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
+    _, seen = await node.get("/v1/tree/top?children")
+    assert (len(seen["children"]), seen["next"][0]) == (2, "b")
