@@ -31,6 +31,7 @@ from coordsvc.raft.messages import (
     VoteReply,
     VoteRequest,
 )
+from coordsvc.raft.progress import REPLICATE
 from coordsvc.raft.ready import Proposed, Ready
 
 __all__ = ["PeerView", "RaftNode", "RaftSettings", "RecoveredRaft", "Refusal", "Role"]
@@ -210,6 +211,14 @@ class RaftNode:
         """Return when this leader last had an answer of a follower; -1 if it is none."""
         progress = self._leader.followers.get(peer)
         return -1 if progress is None else progress.heard_ms
+
+    def followers_at(self, *, heard_since: Millis) -> list[Index]:
+        """Return behind which entry each follower needs the log, of those that have answered."""
+        return [
+            each.match if each.flow is REPLICATE else each.next - 1
+            for each in self._leader.followers.values()
+            if each.heard_ms >= heard_since
+        ]
 
     def leader_lease_until(self) -> Millis:
         """Return until when reads may be served at `commit` without a round: 0 if never."""

@@ -11,7 +11,7 @@ from coordsvc.raft.node import RaftNode
 from coordsvc.replica.compaction import Compaction
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.messages import SnapshotAck, SnapshotChunk
-from coordsvc.replica.transfer import Receiver, Sender
+from coordsvc.replica.transfer import PATIENCE_MS, Receiver, Sender
 from coordsvc.state.machine import StateMachine
 
 TRIM_EVERY: Final = 512
@@ -87,7 +87,7 @@ class SnapshotTraffic:
 
     def taken(self, meta: SnapshotMeta, now: Millis, effects: Effects) -> None:
         """The snapshot is durable: forget the log behind it, but for followers a little late."""
-        through = self._needed(self.compaction.taken(meta.index))
+        through = self._needed(self.compaction.taken(meta.index), meta.index, now)
         self._nodes_held = self._nodes_taken
         self.look_at = 0
         if meta.index > self._raft.snapshot.index:  # else a newer one was installed meanwhile
@@ -98,14 +98,16 @@ class SnapshotTraffic:
         for peer in waiting:
             self.send_to(peer, now, effects)
 
-    def _needed(self, through: Index) -> Index:
+    def _needed(self, through: Index, snapshot: Index, now: Millis) -> Index:
         """Return up to where the log may go: not past a snapshot that is on its way.
 
         Or under load whoever is sent one would need a newer one when it has arrived, and so on
-        for ever.
+        for ever. Nor past a follower that catches up among the entries kept, however long they are.
         """
-        for peer in self._sender.active():
-            at = self._sender.index_of(peer)
+        places = [self._sender.index_of(peer) for peer in self._sender.active()]
+        kept_from = snapshot - self.compaction.entries_kept
+        followers = self._raft.followers_at(heard_since=now - PATIENCE_MS)
+        for at in places + [each for each in followers if each >= kept_from]:
             if 0 < at < through and self._raft.bytes_behind(at) <= limits.LOG_BYTES_HELD_MAX:
                 through = at
         return through

@@ -58,8 +58,10 @@ class Door:
         self._runners: list[web.AppRunner] = []
         self._ports: list[asyncio.Server] = []
         self._busy: set[web.RequestHandler] = set()
-        self._leaving: dict[web.RequestHandler, asyncio.Transport | None] = {}
+        self._leaving: list[web.RequestHandler] = []
         """In the order in which they were asked to."""
+        self._lines: dict[web.RequestHandler, asyncio.Transport | None] = {}
+        """Of those that have asked something: aiohttp forgets one that it closes."""
         self._agreeing: dict[asyncio.Task[None], None] = {}
         """With connections that have yet to agree on a key, in the order in which they came."""
 
@@ -110,6 +112,7 @@ class Door:
     @web.middleware
     async def attend(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Let whoever is being answered stay; who has yet to finish its question is not."""
+        self._lines.setdefault(request.protocol, request.transport)
         if request.body_exists:
             await _hear_out(request)
         self._busy.add(request.protocol)
@@ -136,10 +139,7 @@ class Door:
         inside = [
             one for runner in self._runners if runner.server for one in runner.server.connections
         ]
-        self._leaving = {one: line for one, line in self._leaving.items() if one in inside}
-        for line in list(self._leaving.values())[:-LEAVING_MAX]:
-            if line is not None:
-                line.abort()  # who never reads would stay for ever
+        self._see_out(set(inside))
         count = len(inside) + len(self._agreeing)
         if count - len(self._leaving) < CONNECTIONS_MAX:
             return True
@@ -147,7 +147,7 @@ class Door:
             return False  # over TLS a farewell takes its time
         for one in inside:
             if one not in self._busy and one not in self._leaving:
-                self._leaving[one] = one.transport
+                self._leaving.append(one)
                 one.force_close()  # what it was answered still leaves
                 return True
         for task in self._agreeing:
@@ -155,6 +155,14 @@ class Door:
             task.cancel()
             return True
         return False
+
+    def _see_out(self, inside: set[web.RequestHandler]) -> None:
+        """Forget those that are gone, and cut off the oldest of too many that do not go."""
+        self._leaving = [one for one in self._leaving if one in inside]
+        self._lines = {one: line for one, line in self._lines.items() if one in inside}
+        for line in filter(None, map(self._lines.get, self._leaving[:-LEAVING_MAX])):
+            with suppress(AttributeError):  # asyncio's own TLS, when it was closed twice
+                line.abort()
 
 
 async def _hear_out(request: web.Request) -> None:

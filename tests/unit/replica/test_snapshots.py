@@ -24,6 +24,10 @@ class FakeRaft:
         self.bytes_of_log = 0
         self.snapshot = SnapshotMeta(0, 0, MEMBERS)
         self.calls = []
+        self.followers = {}  # where each is, and when it was heard
+
+    def followers_at(self, *, heard_since):
+        return [at for at, heard in self.followers.items() if heard >= heard_since]
 
     def snapshot_meta(self, index):
         return SnapshotMeta(index, 1, MEMBERS)
@@ -88,6 +92,25 @@ def test_what_follows_a_snapshot_that_is_on_its_way_is_kept_unless_it_is_very_mu
     after = Effects()
     traffic.taken(SnapshotMeta(300, 1, MEMBERS), 0, after)
     assert after.drop_log_before == 281
+
+
+@pytest.mark.parametrize(
+    ("at", "heard", "size", "kept_from"),
+    [
+        (42, 0, limits.LOG_BYTES_HELD_MAX, 43),
+        (42, 0, limits.LOG_BYTES_HELD_MAX + 1, 51),
+        (42, -1, 0, 51),
+        (39, 0, 0, 51),
+        (55, 0, 0, 51),
+    ],
+)
+def test_long_entries_are_kept_for_a_follower_that_catches_up(raft, at, heard, size, kept_from):
+    compaction = Compaction(CompactionSettings(entries_kept=20), 50)
+    compaction.logged(limits.LOG_BYTES_KEPT_BEHIND)
+    compaction.started()
+    raft.followers, raft.bytes_of_log, effects = {at: heard}, size, Effects()
+    SnapshotTraffic(raft, compaction).taken(SnapshotMeta(60, 1, MEMBERS), PATIENCE_MS, effects)
+    assert effects.drop_log_before == kept_from
 
 
 def test_a_transfer_keeps_no_entries_before_it_begins_and_lets_none_go_that_stay_anyway(traffic):

@@ -95,8 +95,9 @@ async def test_however_many_come_only_so_many_stay(site, connect):
             assert await reader.read() == b""
 
 
-async def test_those_who_do_not_read_their_answers_shut_nobody_out(site):
-    _, address, _ = site
+@pytest.mark.parametrize("closed_before", [False, True])
+async def test_those_who_do_not_read_their_answers_shut_nobody_out(site, closed_before):
+    door, address, _ = site
     loop = asyncio.get_running_loop()
     with ExitStack() as deaf:
         for _ in range(2 * CONNECTIONS_MAX + 4):
@@ -106,6 +107,8 @@ async def test_those_who_do_not_read_their_answers_shut_nobody_out(site):
             await loop.sock_connect(one, address)
             await loop.sock_sendall(one, b"GET /long HTTP/1.1\r\nHost: here\r\n\r\n")
             assert await loop.sock_recv(one, 1) == b"H"
+            if closed_before:  # as aiohttp does after KEEP_ALIVE_S
+                door._runners[0].server.connections[-1].force_close()
         assert await get(address, "/quick") == "quick"
 
 
