@@ -233,3 +233,12 @@ def test_a_link_made_changes_nothing_where_somebody_leads() -> None:
     before = node.deadline()
     node.link_made("n3", 20)
     assert node.deadline() == before
+
+
+def test_it_tells_where_the_followers_are_that_have_answered() -> None:
+    node = node_of(1, 1, 1, term=1)
+    assert node.followers_at(heard_since=0) == []
+    lead(node)
+    node.step("n2", AppendReply(node.term, True, 4), LATE + 10)
+    assert node.followers_at(heard_since=LATE + 10) == [4]
+    assert node.followers_at(heard_since=0) == [4, 3], "the other is still being asked"
