@@ -220,6 +220,13 @@ def test_a_write_that_is_held_through_an_outage_shows_it(monkeypatch: pytest.Mon
     assert zookeeper.outage_of(write, ended.set) >= 0.3
 
 
+def test_an_outage_that_does_not_end_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(zookeeper.failover, "BEFORE_S", 0)
+    monkeypatch.setattr(zookeeper, "SESSION_S", 0.05)
+    with pytest.raises(TimeoutError):
+        zookeeper.outage_of(Mock(side_effect=zookeeper.ConnectionLoss), Mock())
+
+
 def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:
     both = Mock(**{"small.cost.return_value": 10, "large.cost.return_value": 15})
     grown = growth.Growth("nodes", growth.WRITE, [1], Mock())

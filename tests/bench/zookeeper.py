@@ -162,7 +162,7 @@ def _outage_s(side: Driven, *, silent: bool) -> float:
     try:
         client.ensure_path("/outage")
         seconds = outage_of(
-            lambda: client.set("/outage", b"v" * VALUE_BYTES),
+            lambda: client.set_async("/outage", b"v" * VALUE_BYTES).get(timeout=SESSION_S),
             lambda: os.kill(side.leader_pid, signal.SIGSTOP if silent else signal.SIGKILL),
         )
     finally:
@@ -178,6 +178,8 @@ def outage_of(write: Callable[[], object], end_leader: Callable[[], None]) -> fl
     ending = threading.Timer(failover.BEFORE_S, end_leader)
     ending.start()
     while not moments or moments[-1] < signalled + failover.AFTER_S:
+        if time.time() > signalled + SESSION_S:
+            raise TimeoutError(f"writes were not taken again within {SESSION_S} s")
         with contextlib.suppress(ConnectionLoss, SessionExpiredError):
             write()
             moments.append(time.time())
