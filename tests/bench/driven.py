@@ -30,6 +30,10 @@ T = TypeVar("T")
 
 NOTICED_MS = 100
 GIVEN_UP_MS = 3_000
+WRITE_TIMEOUT_MS: Final = {"etcd": 100, "zookeeper": 1_000}
+"""Of the writer that measures an outage: what serves each best. etcd does not answer a write that
+is lost with its leader, so that a long timeout rounds its outage up. ZooKeeper closes the
+connection, and a short one only makes its writer connect anew."""
 STANDSTILLS_MAX: Final = 2
 """Of a peer, in one round of one load."""
 
@@ -205,7 +209,7 @@ class Driven(ABC):
         addresses = [a for a in self.addresses if a != self.leader_address]
         if self.name == "etcd":  # the other client would wait 20 s for a silent server's greeting
             addresses.append(self.leader_address)
-        command = self.command("failover", addresses, "-ttl", 1000)
+        command = self.command("failover", addresses, "-ttl", WRITE_TIMEOUT_MS[self.name])
         with subprocess.Popen(
             command,
             stdin=subprocess.PIPE,
