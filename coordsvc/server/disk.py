@@ -20,6 +20,7 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc.base.errors import CoordsvcError, DiskFailed, DiskFull, Fatal
+from coordsvc.base.ports import Logger
 from coordsvc.replica.effects import LogReset, Write
 from coordsvc.server.kernel_sync import KernelSync
 from coordsvc.storage.wal import WriteAheadLog
@@ -40,6 +41,7 @@ class LogWriter:
     def __init__(
         self,
         wal: WriteAheadLog,
+        log: Logger,
         *,
         written: Callable[[int, float], None],
         failed: Callable[[CoordsvcError], None],
@@ -49,12 +51,14 @@ class LogWriter:
 
         Args:
             wal: nobody else touches it from now on.
+            log: is told if the kernel does not sync after all.
             written: called with how many Writes became durable, and how long the sync took.
             failed: called once, when the log can take nothing more.
             kernel_sync: use the kernel's asynchronous sync where there is one.
 
         """
         self._wal = wal
+        self._log = log
         self._written = written
         self._failed = failed
         self._loop = asyncio.get_running_loop()
@@ -132,6 +136,7 @@ class LogWriter:
             return True
         if not kernel.start(descriptor):
             # Linux before 4.18 has the rest of it, but no sync. The thread does it from now on.
+            self._log.warning("the kernel refused to sync the log: a thread does it, more slowly")
             kernel.close()
             self._kernel = None
             self._hand_over([], len(jobs))

@@ -99,7 +99,7 @@ class Driver:
         """Whether what is due is put off until the sockets were looked at."""
         self.stopped = False
         """Whether nothing more is to be done or answered."""
-        self._disk = LogWriter(wal, written=self._on_written, failed=self.fail)
+        self._disk = LogWriter(wal, log, written=self._on_written, failed=self.fail)
 
     # ------------------------------------------------------------------ turns
 

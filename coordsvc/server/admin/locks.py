@@ -65,8 +65,9 @@ class Locks:
                 more = page[len(shown) - 1]
                 break
             live = machine.locks.by_path[path]
-            room -= len(live.holders) + len(live.queue)
-            room_bytes -= len(path.encode())
+            claims = (*live.holders.values(), *live.queue.values())
+            room -= len(claims)
+            room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
             shown.append(views.lock(machine, path))
         return web.json_response({"locks": shown, "next": more})
 

@@ -13,6 +13,7 @@ from coordsvc.server.disk import LogWriter
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.wal import WriteAheadLog
 from tests.sim.disk import SimFiles
+from tests.unit.server.ends import Listening
 
 
 class Bench:
@@ -23,8 +24,10 @@ class Bench:
         self.written = 0
         self.errors = []
         self.wal = WriteAheadLog.open(files, segment_bytes=16_384, first_segment_bytes=16_384)
+        self.told = Listening()
         self.log = LogWriter(
             self.wal,
+            self.told,
             written=self.on_written,
             failed=self.errors.append,
             kernel_sync=kernel_sync,
@@ -196,6 +199,7 @@ async def test_a_kernel_that_takes_no_sync_leaves_it_to_the_thread(tmp_path, mon
     await bench.until(lambda: bench.written == 3)
     await bench.log.close()
     assert (len(refused), bench.errors) == (1, []), "it is asked once"
+    assert len(bench.told.warnings) == 1, "an operator can see why writes cost more"
     assert [first for first, _, _ in records(OsFiles(tmp_path)).records] == [1, 2, 3]
 
 

@@ -87,3 +87,13 @@ async def test_a_page_ends_where_paths_are_very_long(node, monkeypatch):
     monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
     _, seen = await node.get("/v1/locks")
     assert (len(seen["locks"]), seen["next"][:2]) == (2, "/b")
+
+
+async def test_a_page_ends_where_notes_are_very_long(node, monkeypatch):
+    sessions = [await node.open_session() for _ in range(2)]
+    for name in "abc":
+        for session in sessions:
+            await node.acquire("/" + name, session, "é" * 150)
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
+    _, seen = await node.get("/v1/locks")
+    assert (len(seen["locks"]), seen["next"]) == (2, "/b")
