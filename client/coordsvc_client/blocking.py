@@ -20,7 +20,7 @@ from coordsvc_client.claims import TRY_AGAIN, Claim, ClaimState
 from coordsvc_client.clock import clock_ms
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.detour import Detour
-from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure
+from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure, is_endpoint
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.standing import State
@@ -448,7 +448,7 @@ class Connection:
             return
         if self._detour is None:
             known = dict.fromkeys((*self._endpoints, *self.conversation.cluster.servers))
-            others = [endpoint for endpoint in known if endpoint != self._endpoint]
+            others = [each for each in known if each != self._endpoint and is_endpoint(each)]
             if not others:
                 return
             self._detour = Detour(self.conversation, others, secure=self._secure)

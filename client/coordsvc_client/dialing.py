@@ -7,7 +7,6 @@ not keep the owner from noticing that its lease ends.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 import select
@@ -57,6 +56,15 @@ def host_and_port(endpoint: str) -> tuple[str, int]:
     if not is_name or not port.isascii() or not port.isdigit() or int(port) > 65_535:
         raise ValueError(f"{endpoint!r} is not host:port or [ipv6]:port")
     return name, int(port)
+
+
+def is_endpoint(text: str) -> bool:
+    """Tell whether it can be dialed: servers pass on whatever a member was said to have."""
+    try:
+        host_and_port(text)
+    except ValueError:
+        return False
+    return True
 
 
 class Resolution:
@@ -136,15 +144,12 @@ class Dialer:
     def learn(self, members: Sequence[str]) -> None:
         """From now on also try these, behind those given in the beginning."""
         for member in members:
-            with contextlib.suppress(ValueError):
-                host_and_port(member)
-                if member not in self._endpoints:
-                    self._endpoints.append(member)
+            if is_endpoint(member) and member not in self._endpoints:
+                self._endpoints.append(member)
 
     def prefer(self, endpoint: str) -> None:
         """Try this server next; one that is not an address is ignored."""
-        with contextlib.suppress(ValueError):
-            host_and_port(endpoint)
+        if is_endpoint(endpoint):
             self._turn.appendleft(endpoint)
 
     def succeeded(self) -> None:

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 import click
 
+from coordsvc.base.paths import fault_of
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import answers, output
 from coordsvc.cli.lock import (
@@ -118,6 +119,8 @@ class Term(NamedTuple):
 
 def _observe(options: Shared, path: str) -> None:
     """Print the leader now, and each change of that, for ever."""
+    if fault := fault_of(path):  # its leader's node may have a good path all the same
+        raise click.UsageError(f"{path}: {fault}")
     with options.reader() as connection, failures(path):
         term, since = _look(connection, options, path)
         _show(options, path, term)
@@ -170,4 +173,4 @@ def _show(options: Shared, path: str, term: Term | None) -> None:
     elif term is None:
         output.print_line("nobody leads")
     else:
-        output.print_line(f"{shown['value'] or '-'}  token {term.token}")
+        output.print_line(output.printable(f"{shown['value'] or '-'}  token {term.token}"))

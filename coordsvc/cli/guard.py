@@ -18,6 +18,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Final
 
+import click
+
 from coordsvc.cli.descendants import with_descendants
 from coordsvc_client.blocking import Connection
 from coordsvc_client.claims import Claim, ClaimState
@@ -42,6 +44,10 @@ read -r child && {
 """
 """What ends the child if we cannot: its input ends when we do, however that comes about. A second
 line says that the grace has begun already."""
+OUT_OF_REACH: Final = (
+    "the command runs as another user and cannot be ended: it goes on without the lock. "
+    "End it by hand, and next time run coordctl itself as that user"
+)
 STDIN: Final = 0
 
 
@@ -66,6 +72,8 @@ class GuardedChild:
         assert claim.state is ClaimState.HELD, "the child starts under the lock or not at all"
         self.lost = False
         """Whether the child had to be ended."""
+        self.out_of_reach = False
+        """Whether something that had to be ended may not be signalled: it is another user's."""
         self._connection = connection
         self._claim = claim
         self._grace_ms = min(GRACE_MS, connection.conversation.lease.timeout_ms // 3)
@@ -119,7 +127,8 @@ class GuardedChild:
         """
         try:
             heir = subprocess.Popen(  # noqa: S603
-                ["/bin/sh", "-c", HEIR, "coordctl", f"{self._grace_ms / 1000:.3f}"],
+                # Not by our name: who kills all that have it must leave this one.
+                ["/bin/sh", "-c", HEIR, "sh", f"{self._grace_ms / 1000:.3f}"],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -221,8 +230,16 @@ class GuardedChild:
 
     def _kill_all(self) -> None:
         self._find_groups()
+        self._tell_of_survivors()
         for group in self._groups:
             _signal(group, signal.SIGKILL)
+
+    def _tell_of_survivors(self) -> None:
+        """Say at once what goes on without the claim: its end may be long in coming."""
+        if not self.out_of_reach and any(map(_is_forbidden, self._groups)):
+            self.out_of_reach = True
+            with contextlib.suppress(OSError):  # nobody reads it; the rest is still to be ended
+                click.echo(f"coordctl: {self._claim.path}: {OUT_OF_REACH}", err=True)
 
     @contextlib.contextmanager
     def _signals(self) -> Iterator[socket.socket]:
@@ -263,6 +280,15 @@ def _lives(group: int) -> bool:
     except OSError as error:
         return isinstance(error, PermissionError)  # it is another user's, as behind sudo
     return True
+
+
+def _is_forbidden(group: int) -> bool:
+    """Tell whether processes of the group are left, none of which we may signal."""
+    try:
+        os.killpg(group, 0)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return False
 
 
 def _is_lent(to_group: int) -> bool:

@@ -87,7 +87,8 @@ def run_guarded(
     except CannotRunError as error:
         raise Failure(f"{command[0]}: {error}", error.exit_code) from None
     if child.lost:
-        raise Failure(f"{claim.path}: lost; the command was ended", KILLED)
+        fate = "could not be ended" if child.out_of_reach else "was ended"
+        raise Failure(f"{claim.path}: lost; the command {fate}", KILLED)
     return code
 
 

@@ -36,6 +36,8 @@ HTTP_PORT_ABOVE: Final = 6_000
 """The HTTP port of a node, unless told otherwise, is its client port and so much."""
 TIMEOUT_S: Final = 10.0
 WRITE_SESSION_MS: Final = 5_000
+SECONDS_MAX: Final = 1e10
+"""Three centuries: longer ones overflow where they become milliseconds."""
 _KEY: Final = "coordctl."
 
 
@@ -47,7 +49,7 @@ class Seconds(click.FloatRange):
     ) -> float:
         """Return the number of seconds that was given."""
         seconds: float = super().convert(value, param, ctx)
-        if not math.isfinite(seconds):
+        if not math.isfinite(seconds) or seconds > SECONDS_MAX:
             self.fail(f"{value} is no span of time", param, ctx)
         return seconds
 

@@ -7,12 +7,13 @@ import subprocess
 
 import click
 
-from coordsvc.base.vocabulary import ops
+from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import answers, output
 from coordsvc.cli.guard import CannotRunError
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.shared import Failure, failures, parameters, shared
-from coordsvc_client.blocking import Change
+from coordsvc_client.blocking import CallFailed, Change, Connection
+from coordsvc_client.watching import RESYNC
 
 
 @click.command(params=parameters())
@@ -24,10 +25,12 @@ from coordsvc_client.blocking import Change
 def watch(
     path: str, *, recursive: bool, since: int | None, once: bool, command: tuple[str, ...]
 ) -> None:
-    """Print each change of the node at PATH until interrupted; nothing is missed between two.
+    """Print each change of the node at PATH until interrupted; none is missed in silence.
 
     With a COMMAND it is run for each change, one after another, with COORDSVC_EVENT,
     COORDSVC_PATH and COORDSVC_REVISION set and the data on its standard input.
+
+    Where changes are no longer known, the event is `resync`, with the data that PATH has now.
 
     coordctl watch /cfg -r -- ./reload.sh
     """
@@ -35,13 +38,28 @@ def watch(
     mode = ops.WATCH_SUBTREE if recursive else ops.WATCH_NODE
     with options.reader() as connection, failures(path):
         connection.open(timeout_s=options.timeout_s)
-        for change in connection.watch(path, mode=mode, since=since or 0):
+        for told in connection.watch(path, mode=mode, since=since or 0):
+            change = (
+                _read_anew(connection, told, options.timeout_s) if told.kind == RESYNC else told
+            )
             if command:
                 _run(command, change)
             else:
                 _print(options.output, change)
             if once:
                 return
+
+
+def _read_anew(connection: Connection, resync: Change, timeout_s: float) -> Change:
+    """Return a resync with its node, if that is there: without data it would pass for empty."""
+    try:
+        node = connection.call(ops.GET, resync.path, timeout_s=timeout_s)
+    except CallFailed as error:
+        if error.code != codes.NO_NODE:
+            raise
+        return resync
+    data, stat = answers.array(node.value)[:2]
+    return resync._replace(data=answers.data(data), stat=list(answers.stat(stat).values()))
 
 
 def _print(form: str, change: Change) -> None:
@@ -53,7 +71,7 @@ def _print(form: str, change: Change) -> None:
         output.print_json({**fields, "version": version, **value})
     else:
         shown = "" if change.data is None else f"  {value['value']}"
-        output.print_line(f"{change.revision}  {kind:<8}{change.path}{shown}")
+        output.print_line(output.printable(f"{change.revision}  {kind:<8}{change.path}{shown}"))
 
 
 def _run(command: tuple[str, ...], change: Change) -> None:

@@ -13,6 +13,8 @@ HTTP_PORT: Final = 8181
 PORT_MAX: Final = 65_535
 
 NODE_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+HOST_CHARACTERS_MAX: Final = 254  # RFC 1035, section 2.3.4, with a dot at the end
+_HOST_NAME: Final = re.compile(r"[\w-]{1,63}(\.[\w-]{1,63})*\.?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +70,12 @@ def _number_of(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | Non
         return ipaddress.ip_address(host)
     except ValueError:
         return None
+
+
+def _is_host(host: str) -> bool:
+    if len(host) > HOST_CHARACTERS_MAX:
+        return False
+    return _number_of(host) is not None or _HOST_NAME.fullmatch(host) is not None
 
 
 def _port_of(text: str) -> int:
@@ -136,6 +144,8 @@ def member_of(text: str) -> Member:
     for address in (member.peer, member.client, member.http):
         if address.port == 0 or address.is_everywhere:
             raise ValueError(f"nobody can connect to {address}")
+        if not _is_host(address.host):
+            raise ValueError(f"{address.host!r} is neither the name nor the number of a host")
     return member
 
 

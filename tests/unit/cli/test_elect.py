@@ -119,6 +119,16 @@ def test_nor_does_he_in_a_later_term_before_he_has_written_it_anew(ctl, server):
     assert ctl("elect", "web", "--observe").stdout.splitlines() == ["nobody leads"]
 
 
+def test_a_leader_cannot_forge_a_line(ctl, server):
+    Terms(server, (b"h\nnobody leads", 255, 255, 12))
+    assert ctl("elect", "web", "--observe").stdout == "h\\nnobody leads  token 12\n"
+
+
+def test_an_election_that_cannot_be_is_not_observed(ctl, server):
+    Terms(server, None)
+    assert ctl("elect", "/web/", "--observe").exit_code == 2
+
+
 def test_either_a_command_or_observe(ctl):
     assert ctl("elect", "web").exit_code == 2
     assert ctl("elect", "web", "--observe", "--", "true").exit_code == 2

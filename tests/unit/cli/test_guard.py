@@ -459,3 +459,13 @@ def test_a_command_that_cleans_up_is_not_told_again_when_the_lock_is_lost(server
         break_lock(server)
         assert ours.stdout.read() == b""
     assert ours.wait(10) == 76
+
+
+def test_who_kills_by_our_name_leaves_the_one_that_ends_the_command(held, monkeypatch):
+    started, start = [], subprocess.Popen
+    monkeypatch.setattr(
+        subprocess, "Popen", lambda words, **how: started.append(words) or start(words, **how)
+    )
+    child_of(held, "true").run()
+    assert len(started) == 2
+    assert "coordctl" not in " ".join(started[0])

@@ -1,8 +1,10 @@
 import os
 
+import click
 import pytest
 
 from coordsvc.base.vocabulary import codes, ops
+from coordsvc.cli import guard
 from coordsvc.cli.lock import own_name, place_of
 
 PRINT = "import os; print(os.environ['COORDSVC_LOCK'], os.environ['COORDSVC_FENCE'], flush=True)"
@@ -68,6 +70,36 @@ def test_a_lost_lock_is_exit_code_76(ctl, server):
     result = ctl("lock", "deploy", "--", "sh", "-c", script)
     # The event follows the grant at once: it may come before the command or while it runs.
     assert result.exit_code in (76, 7)
+
+
+def test_a_command_of_another_user_is_not_said_to_have_been_ended(
+    ctl, server, monkeypatch, tmp_path
+):
+    """As behind sudo: it goes on beside the next holder, of which somebody has to know soon."""
+    told = tmp_path / "told"
+    send, echo = os.killpg, click.echo
+
+    def forbid(group, _number):
+        send(group, 0)
+        raise PermissionError
+
+    def run(child):
+        server.push([ops.LOCK_EVENT, "/locks/deploy", 11, ops.GONE, 0, 20])
+        return really_run(child)
+
+    really_run = guard.GuardedChild.run
+    monkeypatch.setattr(guard.GuardedChild, "run", run)
+    monkeypatch.setattr(guard, "GRACE_MS", 50)
+    monkeypatch.setattr(os, "killpg", forbid)
+    monkeypatch.setattr(click, "echo", lambda text, **how: told.touch() or echo(text, **how))
+    script = f"for _ in $(seq 500); do [ -e {told} ] && exit; sleep 0.01; done; touch {told}.late"
+    result = ctl("lock", "deploy", "--", "sh", "-c", script)
+    assert result.exit_code == 76
+    assert result.stderr.splitlines() == [
+        f"coordctl: /locks/deploy: {guard.OUT_OF_REACH}",
+        "coordctl: /locks/deploy: lost; the command could not be ended",
+    ]
+    assert not told.with_suffix(".late").exists(), "it is told while the command runs"
 
 
 def test_a_command_that_is_not_there_is_127_and_the_lock_is_given_back(ctl, server):

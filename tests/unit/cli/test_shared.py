@@ -178,7 +178,7 @@ def test_no_answer_in_time_is_exit_code_124(server):
     assert done.returncode == 124
 
 
-@pytest.mark.parametrize("number", ["nan", "inf", "-inf"])
+@pytest.mark.parametrize("number", ["nan", "inf", "-inf", "1e18"])
 @pytest.mark.parametrize(
     "words",
     [

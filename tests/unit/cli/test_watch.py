@@ -44,6 +44,41 @@ def test_a_command_gets_the_change(ctl, tmp_path):
     assert out.read_text() == "changed /a 8 new"
 
 
+def cut_history(server):
+    """Have the first watch be told that its changes are no longer known."""
+    said = iter([(codes.COMPACTED, None)])
+    server.answers[ops.WATCH] = lambda _: next(said, (codes.OK, 7))
+    server.events = []
+
+
+def test_after_a_gap_a_command_gets_what_the_node_has_now(ctl, server, tmp_path):
+    """With nothing on its input, one that keeps a file of settings would empty it."""
+    cut_history(server)
+    server.answers[ops.GET] = (codes.OK, [b"now", STAT])
+    script = f"(echo $COORDSVC_EVENT; cat) > {tmp_path}/out"
+    assert ctl("watch", "/a", "--since", "1", "-1", "--", "sh", "-c", script).exit_code == 0
+    assert (tmp_path / "out").read_text() == "resync\nnow"
+
+
+def test_after_a_gap_a_node_that_is_not_there_has_no_value(ctl, server):
+    cut_history(server)
+    server.answers[ops.GET] = (codes.NO_NODE, None)
+    fields = json.loads(ctl("watch", "/a", "--since", "1", "-1", "-o", "jsonl").stdout)
+    assert (fields["event"], fields["value"], fields["version"]) == ("resync", None, None)
+
+
+def test_after_a_gap_a_node_that_cannot_be_read_does_not_pass_for_empty(ctl, server):
+    cut_history(server)
+    server.answers[ops.GET] = (codes.DENIED, None)
+    result = ctl("watch", "/a", "--since", "1", "-1")
+    assert (result.exit_code, result.stdout) == (6, "")
+
+
+def test_a_value_forges_no_line_and_tells_the_terminal_nothing(ctl, server):
+    server.events = [[ops.EVENT, None, ops.CHANGED, "/a", 8, STAT, b"a\n9  deleted /b\x1b[2J"]]
+    assert ctl("watch", "/a", "-1").stdout == "8  changed /a  a\\n9  deleted /b\\x1b[2J\n"
+
+
 def test_a_command_that_cannot_be_run_ends_it_as_in_a_shell(ctl, tmp_path):
     result = ctl("watch", "/a", "--", "/no/such/command")
     assert (result.exit_code, result.stderr) == (

@@ -361,6 +361,20 @@ def test_a_silent_server_is_left_for_one_that_answers(server, nobody):
         other.close()
 
 
+def test_a_member_that_has_no_address_is_not_in_the_way_around_a_silent_server(server):
+    other = FakeServer()
+    other.answers[ops.SET] = (codes.OK, STAT)
+    try:
+        with Connection([server.endpoint], silence_ms=60) as connection:
+            connection.open(timeout_s=WAIT_S)
+            connection.conversation.cluster.servers = ("db[4].example:1", other.endpoint)
+            server.silent = True
+            connection.call(ops.SET, "/a", b"", -1, [], timeout_s=WAIT_S)
+        assert len(other.asked(ops.SET)) == 1
+    finally:
+        other.close()
+
+
 def test_a_caller_who_was_busy_hears_first_and_doubts_the_server_then(server, reader, monkeypatch):
     away = 0
     monkeypatch.setattr(blocking, "clock_ms", lambda: clock_ms() + away)

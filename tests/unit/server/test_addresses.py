@@ -102,6 +102,18 @@ def test_what_is_no_member_is_refused(text):
         member_of(text)
 
 
+@pytest.mark.parametrize("host", ["db..example", "db[4]", "db?", "a\0", "a" * 64, "a." * 128])
+def test_a_member_whose_host_nobody_could_look_up_is_refused(host):
+    for text in (f"n1={host}", f"n1=a/{host}:1", f"n1=a//{host}:1"):
+        with pytest.raises(ValueError, match="neither the name nor the number"):
+            member_of(text)
+
+
+@pytest.mark.parametrize("host", ["a_b-1.example.", "bücher.example", "[fe80::1%eth0]", "127.1"])
+def test_hosts_that_are_merely_unusual_are_taken(host):
+    assert str(member_of(f"n1={host}:1").peer) == f"{host}:1"
+
+
 def test_a_member_reads_back_what_it_is_written_as():
     for text in ("n1=a:1/2/3", "n1=[::1]:1/2/3", "n1=a:1/b:2/3"):
         assert str(member_of(text)) == text
