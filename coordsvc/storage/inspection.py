@@ -130,11 +130,8 @@ def _damage_of(found: Found, end: int, follower: Found | Damaged | None) -> Dama
         synced = follower.header.previous_end
         what = f"a record fails its checksum; the segment was synced up to byte {synced}"
         return None if end == synced else Damaged(found.place, min(end, synced), what)
-    for later in framing.records_behind(found.buffer, end, seed=found.seed):
-        if later.synced > end:
-            what = f"a record fails its checksum; byte {later.offset} says that it was synced"
-            return Damaged(found.place, end, what)
-    return None
+    what = recovery.loss_behind(found, end)
+    return Damaged(found.place, end, what) if what else None
 
 
 def _take_behind(report: LogReport, records: list[Record]) -> None:

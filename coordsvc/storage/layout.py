@@ -272,7 +272,8 @@ def _refuse_foreign(path: Path) -> None:
     if foreign:
         raise SetupError(
             f"{path}: is not empty ({foreign[0]!r}, ...) and has no {_IDENTITY}, so it is not a "
-            "data folder. Choose an empty folder, or bring its identity file back."
+            "data folder. Choose an empty folder, or bring its identity file back. What a restore "
+            "that failed has left there can be removed."
         )
 
 

@@ -147,6 +147,16 @@ def _seal(found: Found, records: list[Record], scanned: int, *, end: int) -> Sea
     return Sealed(found.header.number, _highest(records), len(found.buffer))
 
 
+def loss_behind(found: Found, tail: int) -> str:
+    """Return why it is no torn write that ends the last segment at `tail`; empty if it may be."""
+    if len(found.buffer) < found.header.size:  # it had its size before it had its name
+        return f"the file is cut short: it has {len(found.buffer)} of {found.header.size} bytes"
+    for later in framing.records_behind(found.buffer, tail, seed=found.seed):
+        if later.synced > tail:
+            return f"a record fails its checksum; byte {later.offset} says that it was synced"
+    return ""
+
+
 def _mend(
     log: RecoveredLog, found: Found, records: list[Record], tail: int, *, salt: int
 ) -> Active:
@@ -156,10 +166,8 @@ def _mend(
     the gap before it. What no later record vouches for is written again: after a failed sync it
     may be in the page cache only, looking clean.
     """
-    for later in framing.records_behind(found.buffer, tail, seed=found.seed):
-        if later.synced > tail:
-            what = f"a record fails its checksum; byte {later.offset} says that it was synced"
-            raise segment.damaged(found.place, tail, what)
+    if what := loss_behind(found, tail):
+        raise segment.damaged(found.place, tail, what)
     torn = segment.bytes_behind(found.buffer, tail)
     vouched = records[-1].synced if records else 0
     found.file.write_at(vouched, found.buffer[vouched:tail] + bytes(torn))

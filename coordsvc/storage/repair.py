@@ -46,7 +46,7 @@ def cut(files: Files, kept: Files, number: int, offset: int, *, salt: int, state
             files.remove(name)
             files.sync_names()
     if offset:
-        _clear_behind(files, segment.name_of(number), offset)
+        _clear_behind(files, number, offset, salt)
 
 
 def drop_before(files: Files, kept: Files, number: int) -> None:
@@ -84,9 +84,11 @@ def _put_state(files: Files, number: int, offset: int, salt: int, state: bytes) 
     return offset + framing.record_bytes(len(state))
 
 
-def _clear_behind(files: Files, name: str, offset: int) -> None:
-    file = files.open(name)
-    for at in range(offset, file.size(), _COPY_BYTES):
-        file.write_at(at, bytes(min(_COPY_BYTES, file.size() - at)))
+def _clear_behind(files: Files, number: int, offset: int, salt: int) -> None:
+    """Fill a segment with zeros from `offset` on, and to its whole size if it was cut short."""
+    found = recovery.read_segment(files, number, salt)
+    file, size = found.file, max(len(found.buffer), found.header.size)
+    for at in range(offset, size, _COPY_BYTES):
+        file.write_at(at, bytes(min(_COPY_BYTES, size - at)))
     file.sync()
     file.close()

@@ -10,7 +10,8 @@ The header takes the first 64 bytes. Numbers are little-endian::
     16  8  number of the segment
     24  8  first index: the one that follows the log as it was when the segment was begun
     32  8  where the segment before this one ends
-    40  20 zero
+    40  8  size of the file; zero if an older program wrote it
+    48  12 zero
     60  4  checksum of the 60 bytes before
 """
 
@@ -30,7 +31,7 @@ from coordsvc.storage.framing import Record
 HEADER_BYTES: Final = 64
 VERSION: Final = 1
 _MAGIC: Final = b"COORDLOG"
-_HEADER: Final = struct.Struct("<8sHB?IQQQ20x")
+_HEADER: Final = struct.Struct("<8sHB?IQQQQ12x")
 _CHECK: Final = struct.Struct("<I")
 _SUFFIX: Final = ".log"
 _DIGITS: Final = 16
@@ -55,6 +56,7 @@ class SegmentHeader:
     first_index: int
     previous_end: int
     resets: bool
+    size: int = 0
 
 
 def name_of(number: int) -> str:
@@ -81,6 +83,7 @@ def encode_header(header: SegmentHeader) -> bytes:
         header.number,
         header.first_index,
         header.previous_end,
+        header.size,
     )
     return body + _CHECK.pack(crc32(body))
 
@@ -99,7 +102,7 @@ def decode_header(data: bytes, *, salt: int, number: int, place: str) -> Segment
         raise damaged(place, 0, "this is not the header of a log segment")
     if crc32(data[: _HEADER.size]) != _CHECK.unpack_from(data, _HEADER.size)[0]:
         raise damaged(place, 0, "the header of the segment fails its checksum")
-    _, version, algorithm, resets, own_salt, own, first, end = _HEADER.unpack_from(data)
+    _, version, algorithm, resets, own_salt, own, first, end, size = _HEADER.unpack_from(data)
     if (version, algorithm) != (VERSION, framing.CRC32):
         raise SetupError(
             f"{place}: written in format {version} (checksum {algorithm}) by a newer program; "
@@ -107,7 +110,7 @@ def decode_header(data: bytes, *, salt: int, number: int, place: str) -> Segment
         )
     if (own_salt, own) != (salt, number):
         raise damaged(place, 0, "the segment belongs to another folder or another position")
-    return SegmentHeader(own_salt, own, first, end, resets)
+    return SegmentHeader(own_salt, own, first, end, resets, size)
 
 
 def damaged(place: str, offset: int, what: str) -> Damaged:

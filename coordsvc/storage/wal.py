@@ -296,7 +296,7 @@ class WriteAheadLog:
     ) -> Active:
         """Make a segment that starts with the present state; durable, then named, then returned."""
         file = self._spare.take(size)
-        header = SegmentHeader(self._salt, number, first_index, previous_end, resets)
+        header = SegmentHeader(self._salt, number, first_index, previous_end, resets, file.size())
         file.write_at(0, segment.encode_header(header))
         fresh = Active(file, salt=self._salt, number=number, end=segment.HEADER_BYTES, last_index=0)
         if self._state is not None:

@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from coordsvc.base.errors import CorruptData
 from coordsvc.storage import repair, segment
 from coordsvc.storage.inspection import examine_log
 from coordsvc.storage.wal import WriteAheadLog
@@ -107,3 +108,18 @@ def test_a_crash_at_any_step_of_a_cut_leaves_damage_or_the_log_that_was_wanted(s
         report = examine(files)
     assert (report.damage, report.log.last_index) == ([], good)
     assert report.log.state == (b"new state" if report.segments else None)
+
+
+@pytest.mark.parametrize("size", [segment.HEADER_BYTES, 100, 300, SEGMENT - 1])
+def test_a_last_segment_that_was_cut_short_is_damaged_until_it_is_repaired(size):
+    files = log_of()
+    last = examine(files).segments[-1]
+    files.open(last.name).truncate(size)
+    with pytest.raises(CorruptData, match=f"cut short: it has {size} of {SEGMENT} bytes"):
+        WriteAheadLog.open(files, salt=SALT)
+    before = examine(files)
+    (damage,) = before.damage
+    cut(files, SimFiles(random.Random(2)), damage.offset, last.number)
+    assert examine(files).damage == []
+    recovered = WriteAheadLog.open(files, salt=SALT).recovered
+    assert (recovered.state, recovered.last_index) == (b"new state", before.log.last_index)

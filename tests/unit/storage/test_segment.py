@@ -11,7 +11,7 @@ from coordsvc.storage import framing, segment
 from coordsvc.storage.segment import Active, Sealed, SegmentHeader
 from tests.sim.disk import SimFiles
 
-HEADER = SegmentHeader(salt=7, number=3, first_index=100, previous_end=4000, resets=True)
+HEADER = SegmentHeader(salt=7, number=3, first_index=100, previous_end=4000, resets=True, size=9)
 
 
 def decoded(data):
