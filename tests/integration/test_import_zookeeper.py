@@ -163,3 +163,10 @@ def test_changes_are_carried_until_the_cut_over(source, target, clients):
     assert content(here, "/three") == content(there, "/three")
     assert report["complete"]
     assert report["deleted"] >= 50
+
+
+def test_a_service_is_not_copied_into_itself(source, clients):
+    clients[0].ensure_path("/one")
+    code, _, err = finish(start(source, source, "/one", "--to", "/itself"))
+    assert (code, clients[0].exists("/itself")) == (2, None)
+    assert "the source is the target" in err

@@ -262,7 +262,8 @@ class Mirror:
                         continue
                     if path not in self._seen and path != self._top and not self._was_left(path):
                         found.append(path)
-                    names = (child.rpartition("/")[2] for child in listed.children)
+                    ours = (child for child in listed.children if not _is_special(child))
+                    names = (child.rpartition("/")[2] for child in ours)
                     prefix = "" if path == "/" else path
                     below += (
                         f"{prefix}/{name}" for name in names if not _is_special(f"{prefix}/{name}")

@@ -28,7 +28,7 @@ MEANINGS: Final = {
     QUOTA: "quotas: set them again",
     EXTRA: "nodes that are only at the target: --prune removes them",
 }
-FAILURES: Final = (UNREADABLE, UNWRITTEN, TOO_LARGE)
+FAILURES: Final = (UNREADABLE, UNWRITTEN, TOO_LARGE, SEQUENCE)
 """Kinds that mean that the tree was not carried as it could have been."""
 
 REMARK: Final = (

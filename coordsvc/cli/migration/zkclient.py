@@ -6,14 +6,15 @@ import select
 import socket
 import time
 from collections import deque
-from collections.abc import Sequence
-from typing import Final, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple, TypeVar
 
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.jute import FrameLengthError, FrameSplitter, JuteError, Reader
 from coordsvc.protocols.zookeeper.jute import pack_frame as framed
 from coordsvc.protocols.zookeeper.records import (
     ConnectRequest,
+    ConnectResponse,
     ReplyHeader,
     WatcherEvent,
     pack_auth,
@@ -23,6 +24,8 @@ from coordsvc.protocols.zookeeper.records import (
     read_reply_header,
     read_watcher_event,
 )
+
+T = TypeVar("T")
 
 SESSION_MS: Final = 30_000
 CONNECT_S: Final = 5.0
@@ -35,6 +38,7 @@ REPLY_BYTES_MAX: Final = 256 * 1024 * 1024
 """A reply may list any number of children."""
 _RECEIVE_BYTES: Final = 256 * 1024
 _PING: Final = framed(pack_request_header(numbers.XID_PING, numbers.PING))
+_NO_SESSION: Final = ConnectResponse(0, 0, bytes(16), False)
 
 
 class ZkGone(Exception):
@@ -85,6 +89,7 @@ class ZkClient:
         self.events: deque[WatcherEvent] = deque()
         """What watches have told; the owner takes them from the left."""
         self.last_zxid = 0
+        self._session = _NO_SESSION
 
     # ------------------------------------------------------------------ the connection
 
@@ -96,13 +101,30 @@ class ZkClient:
             ZkDenied: one did, but refuses the credentials.
 
         """
+        self._with_any_server(self._open_session, patience_s)
+
+    def is_served_with(self, other: ZkClient, patience_s: float) -> bool:
+        """Tell, before `connect`, whether these servers and those of `other` are one service.
+
+        Only then do they know its session, which it loses by that. Nothing is written.
+
+        Raises:
+            ZkGone: no server answers.
+
+        """
+        session = other._session
+        welcome = self._with_any_server(lambda place: self._greet(place, session), patience_s)
+        self.close()
+        return welcome.timeout_ms > 0
+
+    def _with_any_server(self, do: Callable[[tuple[str, int]], T], patience_s: float) -> T:
         until = time.monotonic() + patience_s
         why = ""
         while True:
             for _ in range(len(self._servers)):
                 host, port = self._servers[0]
                 try:
-                    self._connect_to(host, port)
+                    return do((host, port))
                 except (OSError, ZkGone, JuteError, FrameLengthError) as error:
                     why = f"{host}:{port}: {error}"
                     self.close()
@@ -110,24 +132,29 @@ class ZkClient:
                 except ZkDenied:
                     self.close()
                     raise
-                else:
-                    return
             if time.monotonic() >= until:
-                raise ZkGone(f"no server answers ({why})")
+                behind = ", or none has all that was seen before" if self.last_zxid else ""
+                raise ZkGone(f"no server answers{behind} ({why})")
             time.sleep(0.2)
 
-    def _connect_to(self, host: str, port: int) -> None:
+    def _greet(self, place: tuple[str, int], session: ConnectResponse) -> ConnectResponse:
         self.close()
-        self._socket = socket.create_connection((host, port), timeout=CONNECT_S)
+        self._socket = socket.create_connection(place, timeout=CONNECT_S)
         self._socket.settimeout(ANSWER_S)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._splitter = FrameSplitter(REPLY_BYTES_MAX)
         self._bodies.clear()
         self.events.clear()
-        # Having seen nothing yet is true of a new session, and lets any server take it.
-        hello = ConnectRequest(0, 0, SESSION_MS, 0, bytes(16), False)
+        # A server that has less than was seen refuses. Else one that has come back empty would be
+        # believed, and all be deleted at the target.
+        hello = ConnectRequest(
+            0, self.last_zxid, SESSION_MS, session.session, session.password, False
+        )
         self._send(framed(pack_connect_request(hello)))
-        welcome = read_connect_response(Reader(self._receive(CONNECT_S)))
+        return read_connect_response(Reader(self._receive(CONNECT_S)))
+
+    def _open_session(self, place: tuple[str, int]) -> None:
+        welcome = self._session = self._greet(place, _NO_SESSION)
         if welcome.timeout_ms <= 0:
             raise ZkGone("the session was refused")
         self._timeout_s = welcome.timeout_ms / 1000

@@ -175,6 +175,8 @@ def zookeeper(
 def _open(source: ZkClient, target: ZkClient, top: str, place: str, *, dry_run: bool) -> None:
     """Connect to both, and make what stands above the place to copy to."""
     source.connect(PATIENCE_S)
+    if target.is_served_with(source, PATIENCE_S):  # what is read would be written back, too late
+        raise click.UsageError("the source is the target: say with --endpoints where to copy to")
     target.connect(PATIENCE_S)
     (stat,) = stats_of(source, [top])
     if stat == numbers.NO_NODE:

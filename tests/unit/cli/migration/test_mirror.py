@@ -305,6 +305,7 @@ def test_sequence_numbers_that_are_too_far_or_refused_are_told(source, target):
     far.sweep()
     far.carry_sequences()
     assert left(far, kinds.SEQUENCE)["/app/q"].startswith("3 at the source, more than")
+    assert far.report.failed, "the next sequential create would find its name taken"
     target.refuse_writes["/app/q/coordsvc-import-pad"] = numbers.NO_AUTH
     refused = mirror(source, target)
     refused.sweep()
@@ -379,3 +380,12 @@ def test_whatever_changes_and_wherever_it_is_cut_off_the_trees_end_equal(rounds,
     assert below(target) == below(source)
     copy.sweep()
     assert copy.differences == 0
+
+
+def test_what_belongs_to_the_target_itself_is_not_pruned(source, target):
+    source.put("/app/a")
+    target.put("/zookeeper/quota/a")
+    copy = mirror(source, target, to="/")
+    copy.sweep()
+    copy.find_extras(prune=True)
+    assert "/zookeeper/quota/a" in target.nodes

@@ -120,3 +120,10 @@ def test_a_session_that_is_refused_is_no_connection():
     with Server(FakeZooKeeper(), timeout_ms=0) as server:
         with pytest.raises(ZkGone, match="refused"):
             ZkClient([server.address]).connect(0.0)
+
+
+def test_a_server_that_has_come_back_with_less_is_not_believed(server, client):
+    client.ask([create("/seen", b"")])
+    server.fake = FakeZooKeeper()
+    with pytest.raises(ZkGone, match="none has all that was seen before"):
+        client.connect(0.0)

@@ -147,3 +147,12 @@ def test_a_long_look_at_the_source_does_not_cost_the_session_here(tmp_path, monk
     report = json.loads(file.read_text())
     assert report["sweeps"] > 1
     assert report["reconnects"] == 0
+
+
+def test_a_service_is_not_copied_into_itself(trees):
+    """What was read would be written over what its clients have written since."""
+    source, _, there, _ = trees
+    with Server(source) as another_of_it:
+        result = run(f"127.0.0.1:{another_of_it.address[1]}", there, "/app", "--to", "/x/y")
+    assert "the source is the target" in str(result.exception)
+    assert set(source.nodes) == {"/", "/app", "/app/a"}

@@ -79,9 +79,17 @@ class Server:
                         return
                 else:
                     greeted = True
-                    read_connect_request(Reader(body))
-                    response = ConnectResponse(self.timeout_ms, 7, bytes(16), False)
-                    self.connection.sendall(pack_frame(pack_connect_response(response)))
+                    if not self._greet(read_connect_request(Reader(body))):
+                        return
+
+    def _greet(self, hello):
+        """Servers of one fake share their sessions."""
+        if hello.last_zxid_seen > self.fake.zxid:
+            return False
+        timeout_ms = self.timeout_ms if hello.session in {0, id(self.fake)} else 0
+        response = ConnectResponse(timeout_ms, id(self.fake), bytes(16), False)
+        self.connection.sendall(pack_frame(pack_connect_response(response)))
+        return True
 
     def _answer(self, body):
         xid, op = body.read_int(), body.read_int()
