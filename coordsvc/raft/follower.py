@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from coordsvc.base.errors import CorruptData
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.raft.core import LINK_LOST_DELAY_MS_MAX, NEVER, Core, Handlers, Role, handles
 from coordsvc.raft.messages import (
     AppendReply,
     AppendRequest,
+    Entry,
     Heartbeat,
     HeartbeatReply,
     SnapshotMeta,
@@ -167,6 +169,7 @@ class Follower:
             return
         last = base + len(entries)
         if base < core.commit:  # What is committed is the same everywhere.
+            self._require_same_past(sender, entries[: core.commit - base])
             entries = entries[core.commit - base :]
             base = core.commit
             last = max(last, base)
@@ -176,6 +179,19 @@ class Follower:
         core.accept(base, entries)
         self._acknowledge(sender, last)
         core.commit_to(min(request.commit, last))
+
+    def _require_same_past(self, sender: NodeId, known: list[Entry]) -> None:
+        """Stop if a leader has later entries where this node has committed ones (thesis 3.6).
+
+        To acknowledge them would count this node as having what it has not.
+        """
+        core = self._core
+        if known and known[-1][0] > core.log.term_at(core.commit):
+            raise CorruptData(
+                f"the leader {sender} has not all that is committed here, up to {core.commit}. If"
+                " the nodes were restored from different backups, restore all from one. Else keep"
+                " this folder: it may be the only one with these writes"
+            )
 
     def _reject(self, sender: NodeId, base: Index, request: AppendRequest) -> None:
         core = self._core

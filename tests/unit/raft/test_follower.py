@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import pytest
 
+from coordsvc.base.errors import CorruptData
 from coordsvc.raft.core import NEVER
 from coordsvc.raft.messages import (
     AppendReply,
@@ -335,3 +336,13 @@ def test_a_vote_of_an_earlier_term_is_neither_waited_for_nor_taken_for_this_term
     node.step("n3", VoteRequest(2, False, 0, 0), 0)
     node.vote_persisted(1, 10)
     assert node.deadline() == NEVER
+
+
+def test_who_has_committed_what_its_leader_has_not_stops_and_acknowledges_nothing() -> None:
+    """So it is among nodes that were restored from different backups."""
+    node = node_of()
+    node.step("n2", AppendRequest(1, 0, 0, 3, [entry(1)] * 3), LATE)
+    node.step("n3", AppendRequest(2, 1, 1, 3, [entry(1), entry(1), entry(2)]), LATE)
+    assert node.last_index == 4, "the same past, told again, is none of that"
+    with pytest.raises(CorruptData, match="n2 has not all that is committed here, up to 3"):
+        node.step("n2", AppendRequest(3, 2, 1, 2, [entry(3)]), LATE)
