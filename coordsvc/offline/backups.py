@@ -48,6 +48,11 @@ class Contents:
     size_bytes: int
 
 
+def _for_its_owner(path: str, flags: int) -> int:
+    """Open a new file that others may not read: a backup holds every node, and passwords."""
+    return os.open(path, flags, 0o600)
+
+
 class Download:
     """A backup on its way into a file: `write` its bytes, then `finish`.
 
@@ -68,7 +73,7 @@ class Download:
         if not replace and place.exists():
             raise FileExistsError(place)
         self._part = place.with_name(f"{place.name}.{os.getpid()}{PART}")
-        self._file = self._part.open("xb")
+        self._file = open(self._part, "xb", opener=_for_its_owner)  # noqa: SIM115 - see __exit__
         self._checker = Checker("what the node sent")
         self._digest = blake2b(digest_size=16)
 
@@ -82,8 +87,10 @@ class Download:
         at: TracebackType | None,
     ) -> None:
         """Remove what did not get its name."""
-        self._file.close()
-        self._part.unlink(missing_ok=True)
+        try:
+            self._file.close()  # on a full disk this fails too
+        finally:
+            self._part.unlink(missing_ok=True)
 
     def write(self, data: bytes) -> None:
         """Take the next bytes.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 import msgpack
 import pytest
 
@@ -184,3 +186,25 @@ def test_a_backup_of_a_newer_program_is_not_called_damaged(place):
     place.write_bytes(b"".join([*parts, encoder.trailer()]))
     with pytest.raises(VersionUnknown, match="newer program"):
         contents_of(place)
+
+
+def test_a_backup_is_for_its_owner_only(place, data):
+    before = os.umask(0)
+    try:
+        with Download(place, replace=False) as download:
+            download.write(data)
+            download.finish()
+    finally:
+        os.umask(before)
+    assert place.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_backup_that_cannot_even_be_closed_leaves_nothing(place, data):
+    download = Download(place, replace=False)
+    download.write(data[:100])
+    reading = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(reading, download._file.fileno())
+    os.close(reading)
+    with pytest.raises(OSError, match="Bad file descriptor"), download:
+        pass
+    assert names(place.parent) == []
