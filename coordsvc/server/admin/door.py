@@ -61,7 +61,7 @@ class Door:
         self._leaving: list[web.RequestHandler] = []
         """In the order in which they were asked to."""
         self._lines: dict[web.RequestHandler, asyncio.Transport | None] = {}
-        """Of those that have asked something: aiohttp forgets one that it closes."""
+        """Of those that were answered: aiohttp forgets one that it closes."""
         self._agreeing: dict[asyncio.Task[None], None] = {}
         """With connections that have yet to agree on a key, in the order in which they came."""
 
@@ -77,6 +77,8 @@ class Door:
             OSError: the address cannot be had.
 
         """
+        if not app.frozen:  # else it is open at another address
+            app.on_response_prepare.append(self._note_line)
         runner = web.AppRunner(
             app,
             logger=_LOGGER,
@@ -112,7 +114,6 @@ class Door:
     @web.middleware
     async def attend(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Let whoever is being answered stay; who has yet to finish its question is not."""
-        self._lines.setdefault(request.protocol, request.transport)
         if request.body_exists:
             await _hear_out(request)
         self._busy.add(request.protocol)
@@ -120,6 +121,10 @@ class Door:
             return await handler(request)
         finally:
             self._busy.discard(request.protocol)
+
+    async def _note_line(self, request: web.Request, _answer: web.StreamResponse) -> None:
+        """Not in `attend`: some refusals are made before any middleware."""
+        self._lines.setdefault(request.protocol, request.transport)
 
     def _at(self, server: web.Server, tls: Tls | None) -> Callable[[], asyncio.BaseProtocol]:
         def meet() -> asyncio.BaseProtocol:

@@ -41,7 +41,7 @@ async def site():
 
     app = web.Application(middlewares=[door.attend])
     app.add_routes([web.get("/quick", quick), web.get("/slow", slow), web.post("/quick", quick)])
-    app.add_routes([web.get("/long", long)])
+    app.add_routes([web.get("/long", long), web.get("/early", quick, expect_handler=long)])
     await door.open(app, "127.0.0.1", 0)
     yield door, door.addresses[0], gate
     await door.close()
@@ -96,7 +96,12 @@ async def test_however_many_come_only_so_many_stay(site, connect):
 
 
 @pytest.mark.parametrize("closed_before", [False, True])
-async def test_those_who_do_not_read_their_answers_shut_nobody_out(site, closed_before):
+@pytest.mark.parametrize(
+    "question",
+    [b"GET /long HTTP/1.1\r\n", b"GET /early HTTP/1.1\r\nExpect: much\r\n"],
+    ids=["by a handler", "before any middleware"],
+)
+async def test_those_who_do_not_read_their_answers_shut_nobody_out(site, question, closed_before):
     door, address, _ = site
     loop = asyncio.get_running_loop()
     with ExitStack() as deaf:
@@ -105,7 +110,7 @@ async def test_those_who_do_not_read_their_answers_shut_nobody_out(site, closed_
             one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
             one.setblocking(False)
             await loop.sock_connect(one, address)
-            await loop.sock_sendall(one, b"GET /long HTTP/1.1\r\nHost: here\r\n\r\n")
+            await loop.sock_sendall(one, question + b"Host: here\r\n\r\n")
             assert await loop.sock_recv(one, 1) == b"H"
             if closed_before:  # as aiohttp does after KEEP_ALIVE_S
                 door._runners[0].server.connections[-1].force_close()
