@@ -18,15 +18,15 @@ TRIM_EVERY: Final = 512
 """Entries. Forgotten a few at a time, they leave free what the next ones take while it is in the
 processor's cache; but each time what stays is moved in memory."""
 RELIEF_MS: Final[Millis] = 10_000
-"""Where room is short, so often at most a snapshot is taken because nodes were deleted."""
+"""Where room is short, so often at most a snapshot is taken to make some."""
 
 
 class SnapshotTraffic:
     """One replica's snapshots, its own and others'. What is to be done goes into `effects`."""
 
     __slots__ = (
-        "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender", "_unvouched", "_waiting",
-        "compaction", "held", "look_at", "receiver",
+        "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
+        "_short_of_room", "_unvouched", "_waiting", "compaction", "held", "look_at", "receiver",
     )  # fmt: skip
 
     def __init__(self, raft: RaftNode, compaction: Compaction) -> None:
@@ -37,10 +37,13 @@ class SnapshotTraffic:
         self._unvouched: dict[NodeId, tuple[SnapshotChunk, Millis]] = {}
         """First pieces that wait for a comparison (comparing.py), and since when."""
         self._nodes_held = 0
-        """How many nodes the latest snapshot holds, as far as is known."""
+        """The most nodes that the latest snapshot and the log behind it were seen to hold."""
         self._nodes_taken = 0
         """The same of the one that is being written."""
         self._relief_at: Millis = 0
+        self._short_of_room = False
+        self._keeps_more = False
+        """Whether log was kept for a follower that the latest snapshot would have let go."""
         self.compaction = compaction
         self.look_at: Index = 0
         """The revision at which the log may be too long, if much is written."""
@@ -67,11 +70,12 @@ class SnapshotTraffic:
         if applied < full_at < self.look_at:
             self.look_at = full_at
         nodes = len(machine.tree)
-        self._nodes_held = self._nodes_held or nodes
+        self._nodes_held = max(self._nodes_held, nodes)
+        self._short_of_room = short_of_room
         if short_of_room:
-            if nodes < self._nodes_held and now >= self._relief_at:
+            if (nodes < self._nodes_held or self._keeps_more) and now >= self._relief_at:
                 self._relief_at = now + RELIEF_MS
-                self.compaction.ask()  # what was deleted takes room until then
+                self.compaction.ask()  # what was deleted, or kept, takes room until then
             nodes = 0  # the log does not grow with the tree
         if not self.compaction.is_due(applied, now, nodes):
             return False
@@ -87,7 +91,10 @@ class SnapshotTraffic:
 
     def taken(self, meta: SnapshotMeta, now: Millis, effects: Effects) -> None:
         """The snapshot is durable: forget the log behind it, but for followers a little late."""
-        through = self._needed(self.compaction.taken(meta.index), meta.index, now)
+        void = self.compaction.taken(meta.index)
+        # Where room is short nothing grows, so that a follower catches up by a snapshot.
+        through = void if self._short_of_room else self._needed(void, meta.index, now)
+        self._keeps_more = through < void
         self._nodes_held = self._nodes_taken
         self.look_at = 0
         if meta.index > self._raft.snapshot.index:  # else a newer one was installed meanwhile

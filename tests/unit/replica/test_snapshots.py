@@ -269,6 +269,28 @@ def test_where_room_is_short_one_is_taken_when_nodes_were_deleted(raft, effects)
     assert shorten(traffic, 81, effects, later + RELIEF_MS, nodes=7, short_of_room=True)
 
 
+def test_where_room_is_short_also_the_deletion_of_new_nodes_counts(raft, effects):
+    traffic = SnapshotTraffic(raft, Compaction(CompactionSettings(10_000, 10, 20), 0))
+    assert not shorten(traffic, 1, effects, nodes=1)
+    assert not shorten(traffic, 9, effects, nodes=9, short_of_room=True)
+    assert shorten(traffic, 10, effects, nodes=8, short_of_room=True)
+
+
+def test_where_room_is_short_what_was_kept_for_a_follower_goes(raft, effects):
+    """No write is taken that would make a snapshot due: the alarm would outlast its cause."""
+    compaction = Compaction(CompactionSettings(entries_kept=20), 50)
+    compaction.logged(limits.LOG_BYTES_KEPT_BEHIND)
+    compaction.started()
+    raft.followers, traffic = {42: 0}, SnapshotTraffic(raft, compaction)
+    traffic.taken(SnapshotMeta(60, 1, MEMBERS), 0, effects)
+    assert effects.drop_log_before == 43
+    assert not shorten(traffic, 61, effects)
+    assert shorten(traffic, 61, effects, short_of_room=True)
+    traffic.taken(SnapshotMeta(61, 1, MEMBERS), 0, effects)
+    assert effects.drop_log_before == 51
+    assert not shorten(traffic, 62, effects, RELIEF_MS, short_of_room=True), "there is no more"
+
+
 def test_a_transfer_is_given_up_and_told(traffic, raft, effects):
     traffic.stop_sending("b", 0)
     assert raft.calls == []
