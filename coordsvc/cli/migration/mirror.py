@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from heapq import nsmallest
 from typing import Final, NamedTuple
 
 from coordsvc.cli.migration import report as kinds
@@ -20,6 +21,7 @@ from coordsvc.cli.migration.nodes import (
     in_batches,
     list_nodes,
     read_contents,
+    stats_of,
 )
 from coordsvc.cli.migration.report import Report
 from coordsvc.cli.migration.target import (
@@ -53,6 +55,10 @@ _UNSURE: Final = Seen(-1, -1, -1, (), 0)
 """Of a node that may be at the target: a connection was lost, or it is being written."""
 
 
+class SourceReplacedError(Exception):
+    """The source has come back without what was seen of it."""
+
+
 class Mirror:
     """Copies what is at and below `top` of the source to `to` at the target."""
 
@@ -76,6 +82,7 @@ class Mirror:
         self._progress = progress
         self._sequences_max = sequences_max
         self._seen: dict[str, Seen] = {}
+        self._reconnects_checked = 0
         self.report = Report()
         self.differences = 0
         """What the last sweep found to carry."""
@@ -87,9 +94,11 @@ class Mirror:
 
         Raises:
             ZkGone: a connection is lost; what was carried is remembered.
+            SourceReplacedError: nothing was changed at the target for that.
 
         """
         catch_up(self._source)
+        self._require_same_source()
         catch_up(self._target_now)
         self.differences = 0
         level = [self._top]
@@ -105,6 +114,23 @@ class Mirror:
             path for path in self._seen if path not in alive and not path.startswith(hidden)
         )
         self.report.sweeps += 1
+
+    def _require_same_source(self) -> None:
+        """After a lost connection, see that one of the oldest nodes is still there.
+
+        An ensemble that was emptied passes any zxid with a few elections.
+        """
+        if self._reconnects_checked == self.report.reconnects:
+            return
+        known = ((seen.czxid, path) for path, seen in self._seen.items() if seen.czxid > 0)
+        oldest = nsmallest(BATCH, known)
+        stats = stats_of(self._source, [path for _, path in oldest])
+        if oldest and not any(
+            stat != numbers.NO_NODE if isinstance(stat, int) else stat.czxid == czxid
+            for (czxid, _), stat in zip(oldest, stats, strict=True)
+        ):
+            raise SourceReplacedError(f"the source has come back without {oldest[0][1]}")
+        self._reconnects_checked = self.report.reconnects
 
     def doubt(self) -> None:
         """Have the next sweep read every node on both sides.

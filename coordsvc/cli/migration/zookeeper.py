@@ -16,7 +16,7 @@ import click
 from coordsvc.cli import exits, output
 from coordsvc.cli.lazy import LazyGroup
 from coordsvc.cli.migration.following import Runner
-from coordsvc.cli.migration.mirror import SPECIAL, Mirror
+from coordsvc.cli.migration.mirror import SPECIAL, Mirror, SourceReplacedError
 from coordsvc.cli.migration.nodes import stats_of
 from coordsvc.cli.migration.report import Report
 from coordsvc.cli.migration.target import ensure_parents
@@ -164,6 +164,9 @@ def zookeeper(
     except ZkGone as error:
         text = f"{error}; what was copied stays: start again to go on"
         raise Failure(text, exits.UNREACHABLE) from None
+    except SourceReplacedError as error:
+        text = f"{error}; the copy is left as it was. If that is meant, start again with --prune"
+        raise Failure(text, exits.OTHER) from None
     except ZkDenied as error:
         raise Failure(str(error), exits.DENIED) from None
     finally:

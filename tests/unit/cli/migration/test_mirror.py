@@ -5,7 +5,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from coordsvc.cli.migration import report as kinds
-from coordsvc.cli.migration.mirror import Mirror
+from coordsvc.cli.migration.mirror import Mirror, SourceReplacedError
 from coordsvc.cli.migration.zkclient import ZkGone
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.records import AclEntry
@@ -389,3 +389,23 @@ def test_what_belongs_to_the_target_itself_is_not_pruned(source, target):
     copy.sweep()
     copy.find_extras(prune=True)
     assert "/zookeeper/quota/a" in target.nodes
+
+
+@pytest.mark.parametrize("top", ["/", "/app"])
+@pytest.mark.parametrize("made_anew", [False, True])
+def test_a_source_that_has_come_back_empty_takes_nothing_along(source, target, top, made_anew):
+    source.put("/app/a")
+    source.put("/app/b")
+    copy = mirror(source, target, top=top)
+    copy.sweep()
+    source.remove("/app/b")
+    copy.report.reconnects += 1
+    copy.sweep()
+    assert "/app/b" not in target.nodes, "what went meanwhile is carried"
+    source.remove("/app")
+    if made_anew:
+        source.put("/app")
+    copy.report.reconnects += 1
+    with pytest.raises(SourceReplacedError, match="without /app"):
+        copy.sweep()
+    assert "/app/a" in target.nodes
