@@ -189,8 +189,8 @@ class Follower:
         if known and known[-1][0] > core.log.term_at(core.commit):
             raise CorruptData(
                 f"the leader {sender} has not all that is committed here, up to {core.commit}. If"
-                " the nodes were restored from different backups, restore all from one. Else keep"
-                " this folder: it may be the only one with these writes"
+                " the nodes were restored from different backups, restore all from one. If the"
+                " log of another was cut by a repair, this node gives up the same at its next start"
             )
 
     def _reject(self, sender: NodeId, base: Index, request: AppendRequest) -> None:

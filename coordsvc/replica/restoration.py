@@ -56,5 +56,8 @@ def restoration(
     first = old.index + bump
     machine.skip(first, stamp_ms)
     machine.history.forget(first)
-    meta = SnapshotMeta(first, old.term + TERM_BUMP, Membership(tuple(sorted(voters))), stamp_ms)
+    # Rounded: a leader's term is then above that of a member that was given a later backup by
+    # mistake, which finds it out by that.
+    term = (old.term // TERM_BUMP + 2) * TERM_BUMP
+    meta = SnapshotMeta(first, term, Membership(tuple(sorted(voters))), stamp_ms)
     return Restoration(meta, len(sessions))

@@ -56,7 +56,7 @@ def test_a_cluster_of_one_goes_on_far_above_and_the_old_folder_stays(place, tmp_
     report = inspect_folder(folder)
     folder.close()
     assert report.is_sound
-    assert (report.last_index, report.last_term) == (62 + 10**12, 1_005)
+    assert (report.last_index, report.last_term) == (62 + 10**12, 2_000)
     assert (report.membership.voters, report.membership.learners) == (("n1",), ())
     assert report.identity.cluster == "saved"
 

@@ -42,7 +42,7 @@ def restored(machine, bump=1_000):
 def test_it_goes_on_above_everything_the_old_cluster_can_have_shown(machine):
     result = restored(machine)
     assert result.meta.index == machine.revision == 1_005
-    assert result.meta.term == 3 + TERM_BUMP
+    assert result.meta.term == 2 * TERM_BUMP
     assert result.meta.membership == Membership(("n1", "n2"))
 
 
@@ -82,3 +82,12 @@ def test_everybody_who_restores_the_same_gets_the_same(machine):
 def test_a_bump_that_leaves_no_room_is_refused(machine):
     with pytest.raises(AssertionError):
         restored(machine, bump=2)
+
+
+def test_backups_of_neighbouring_terms_begin_in_one_that_is_far_above_both():
+    def begun_in(term):
+        old = SnapshotMeta(0, term, Membership(("old",)))
+        return restoration(StateMachine(), old, ["n1"], bump=10).meta.term
+
+    assert begun_in(1) == begun_in(2) == begun_in(TERM_BUMP - 1) >= 2 * TERM_BUMP - 1
+    assert begun_in(begun_in(1)) >= begun_in(1) + TERM_BUMP
