@@ -230,15 +230,12 @@ class GuardedChild:
 
     def _kill_all(self) -> None:
         self._find_groups()
-        self._tell_of_survivors()
+        has_survivors = any(map(_is_forbidden, self._groups))
         for group in self._groups:
             _signal(group, signal.SIGKILL)
-
-    def _tell_of_survivors(self) -> None:
-        """Say at once what goes on without the claim: its end may be long in coming."""
-        if not self.out_of_reach and any(map(_is_forbidden, self._groups)):
+        if has_survivors and not self.out_of_reach:  # told last: a full pipe must not delay a kill
             self.out_of_reach = True
-            with contextlib.suppress(OSError):  # nobody reads it; the rest is still to be ended
+            with contextlib.suppress(OSError):  # nobody reads it
                 click.echo(f"coordctl: {self._claim.path}: {OUT_OF_REACH}", err=True)
 
     @contextlib.contextmanager

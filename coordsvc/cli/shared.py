@@ -36,8 +36,8 @@ HTTP_PORT_ABOVE: Final = 6_000
 """The HTTP port of a node, unless told otherwise, is its client port and so much."""
 TIMEOUT_S: Final = 10.0
 WRITE_SESSION_MS: Final = 5_000
-SECONDS_MAX: Final = 1e10
-"""Three centuries: longer ones overflow where they become milliseconds."""
+SECONDS_MAX: Final = 1e9
+"""Some thirty years: ten times that overflows the timeout of a socket."""
 _KEY: Final = "coordctl."
 
 
