@@ -230,7 +230,7 @@ class GuardedChild:
 
     def _kill_all(self) -> None:
         self._find_groups()
-        has_survivors = any(map(_is_forbidden, self._groups))
+        has_survivors = any(isinstance(_refusal_of(each), PermissionError) for each in self._groups)
         for group in self._groups:
             _signal(group, signal.SIGKILL)
         if has_survivors and not self.out_of_reach:  # told last: a full pipe must not delay a kill
@@ -270,22 +270,18 @@ def _signal(group: int, number: int) -> None:
         os.killpg(group, number)
 
 
+def _refusal_of(group: int) -> OSError | None:
+    """Return why no process of the group can be signalled; None if one can."""
+    try:
+        os.killpg(group, 0)
+    except OSError as error:
+        return error
+    return None
+
+
 def _lives(group: int) -> bool:
-    """Tell whether a process of the group is left."""
-    try:
-        os.killpg(group, 0)
-    except OSError as error:
-        return isinstance(error, PermissionError)  # it is another user's, as behind sudo
-    return True
-
-
-def _is_forbidden(group: int) -> bool:
-    """Tell whether processes of the group are left, none of which we may signal."""
-    try:
-        os.killpg(group, 0)
-    except OSError as error:
-        return isinstance(error, PermissionError)
-    return False
+    """Tell whether a process of the group is left, be it another user's, as behind sudo."""
+    return isinstance(_refusal_of(group), PermissionError | None)
 
 
 def _is_lent(to_group: int) -> bool:
