@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from coordsvc.cli.ctl import cli
 from coordsvc.cli.migration import following
 from coordsvc.cli.migration import zookeeper as module
+from coordsvc.cli.migration.zkclient import ZkGone
 from tests.unit.cli.migration.fakezookeeper import FakeZooKeeper
 from tests.unit.cli.migration.zookeeper_socket import Server
 
@@ -147,6 +148,21 @@ def test_a_long_look_at_the_source_does_not_cost_the_session_here(tmp_path, monk
     report = json.loads(file.read_text())
     assert report["sweeps"] > 1
     assert report["reconnects"] == 0
+
+
+def test_a_source_that_was_replaced_while_it_was_followed_ends_the_import(trees, monkeypatch):
+    source, target, there, here = trees
+
+    def come_back_empty(*_):
+        source.remove("/app")
+        monkeypatch.setattr(following.Runner, "_turn", lambda *_: pytest.fail("it went on"))
+        raise ZkGone("the test has cut it")
+
+    monkeypatch.setattr(following.Runner, "_turn", come_back_empty)
+    result = run(here, there, "/app", "--follow")
+    assert "has come back without /app; the copy is left as it was" in result.stderr
+    assert result.return_value == 1
+    assert target.nodes["/app/a"].data == b"1"
 
 
 def test_a_service_is_not_copied_into_itself(trees):
