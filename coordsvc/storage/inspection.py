@@ -74,7 +74,7 @@ def examine_log(files: Files, *, salt: int, first: int = 0) -> LogReport:
             report.damage.append(Damaged(place, 0, "this segment of the log is missing"))
         joins = at + 1 < len(live) and live[at + 1][0] == number + 1
         follower = live[at + 1][1] if joins else None
-        _examine(report, number, it, follower, is_first=at == 0)
+        _examine(report, number, it, follower, is_first=at == 0, is_last=at + 1 == len(live))
     return report
 
 
@@ -99,6 +99,7 @@ def _examine(
     follower: Found | Damaged | None,
     *,
     is_first: bool,
+    is_last: bool,
 ) -> None:
     if isinstance(it, Damaged):
         report.damage.append(it)
@@ -106,7 +107,7 @@ def _examine(
         report.segments.append(SegmentReport(number, name, 0, 0, (0, 0), 0, 0, it))
         return
     records, end = segment.scan(it.buffer, seed=it.seed)
-    damage = _damage_of(it, end, follower)
+    damage = _damage_of(it, end, follower, is_last=is_last)
     was_sound = not report.damage
     if was_sound:
         try:
@@ -117,7 +118,7 @@ def _examine(
     behind = list(framing.records_behind(it.buffer, end, seed=it.seed))
     _take_behind(report, behind if was_sound else [*records, *behind])
     report.is_vouched = bool(records) and records[-1].kind == framing.MARK
-    if damage is None and follower is None:
+    if damage is None and is_last:
         report.log.bytes_cut = segment.bytes_behind(it.buffer, end)
     elif damage is not None:
         report.damage.append(damage)
@@ -125,12 +126,14 @@ def _examine(
     it.file.close()
 
 
-def _damage_of(found: Found, end: int, follower: Found | Damaged | None) -> Damaged | None:
+def _damage_of(
+    found: Found, end: int, follower: Found | Damaged | None, *, is_last: bool
+) -> Damaged | None:
     if isinstance(follower, Found):
         synced = follower.header.previous_end
         what = f"a record fails its checksum; the segment was synced up to byte {synced}"
         return None if end == synced else Damaged(found.place, min(end, synced), what)
-    what = recovery.loss_behind(found, end)
+    what = recovery.loss_behind(found, end, is_last=is_last)
     return Damaged(found.place, end, what) if what else None
 
 

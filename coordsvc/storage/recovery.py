@@ -56,6 +56,9 @@ def recover(files: Files, *, salt: int) -> tuple[RecoveredLog, list[Sealed], Act
         SetupError: a newer program wrote the log.
 
     """
+    # A process that was killed may have left names that are not durable. They must be before a
+    # seal says that they are there, and before what a reset has made void is removed.
+    files.sync_names()
     numbers = _live_numbers(files, salt)
     log = RecoveredLog()
     sealed: list[Sealed] = []
@@ -70,7 +73,6 @@ def recover(files: Files, *, salt: int) -> tuple[RecoveredLog, list[Sealed], Act
         previous = found, records, end
     if previous is not None:
         active = _mend(log, *previous, salt=salt)
-        files.sync_names()  # a process that was killed may have left names that are not durable
     return log, sealed, active
 
 
@@ -82,8 +84,6 @@ def _live_numbers(files: Files, salt: int) -> Sequence[int]:
         if _header(files, numbers[position], salt).resets:
             start = position
             break
-    if start:
-        files.sync_names()  # or the old ones could be gone, and the name of the new one too
     for number in numbers[:start]:
         files.remove(segment.name_of(number))
     live = numbers[start:]
@@ -143,14 +143,19 @@ def _seal(found: Found, records: list[Record], scanned: int, *, end: int) -> Sea
     if scanned != end:
         what = f"a record fails its checksum; the segment was synced up to byte {end}"
         raise segment.damaged(found.place, min(scanned, end), what)
+    if not segment.is_sealed(found.buffer, seed=found.seed, end=end):
+        segment.seal(found.file, seed=found.seed, end=end, successor=found.header.number + 1)
     found.file.close()
     return Sealed(found.header.number, _highest(records), len(found.buffer))
 
 
-def loss_behind(found: Found, tail: int) -> str:
-    """Return why it is no torn write that ends the last segment at `tail`; empty if it may be."""
+def loss_behind(found: Found, tail: int, *, is_last: bool = True) -> str:
+    """Return why it is no torn write that ends a segment at `tail`; empty if it may be."""
     if len(found.buffer) < found.header.size:  # it had its size before it had its name
         return f"the file is cut short: it has {len(found.buffer)} of {found.header.size} bytes"
+    if segment.is_sealed(found.buffer, seed=found.seed, end=tail):
+        successor = segment.name_of(found.header.number + 1)
+        return f"the log goes on in {successor}, which is missing" if is_last else ""
     for later in framing.records_behind(found.buffer, tail, seed=found.seed):
         if later.synced > tail:
             return f"a record fails its checksum; byte {later.offset} says that it was synced"

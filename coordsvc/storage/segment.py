@@ -13,16 +13,20 @@ The header takes the first 64 bytes. Numbers are little-endian::
     40  8  size of the file; zero if an older program wrote it
     48  12 zero
     60  4  checksum of the 60 bytes before
+
+When a segment has a successor it gets a seal, a little behind its last record: a mark that names
+the successor. So a folder from which the newest segment was removed does not look whole.
 """
 
 from __future__ import annotations
 
 import struct
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 from zlib import crc32
 
-from coordsvc.base.errors import SetupError
+from coordsvc.base.errors import DiskFull, SetupError
 from coordsvc.storage import framing
 from coordsvc.storage.damage import Damaged
 from coordsvc.storage.files import File
@@ -36,6 +40,9 @@ _CHECK: Final = struct.Struct("<I")
 _SUFFIX: Final = ".log"
 _DIGITS: Final = 16
 _ZEROS: Final = bytes(4096)
+_SEAL_GAP: Final = 128  # a repair puts a hard state here, and only then takes the seal away
+SEAL_BYTES: Final = _SEAL_GAP + framing.HEADER_BYTES
+"""So much at the end of a segment takes no records."""
 
 assert _HEADER.size + _CHECK.size == HEADER_BYTES
 assert HEADER_BYTES % framing.ALIGNMENT == 0
@@ -136,6 +143,26 @@ def bytes_behind(buffer: bytes, offset: int) -> int:
     return len(buffer[offset:end].rstrip(b"\0"))
 
 
+def seal(file: File, *, seed: int, end: int, successor: int) -> None:
+    """Note, durably, that the log goes on in segment `successor`, whose name must be durable.
+
+    `end` is where the records end. Nothing is noted where an older program has left no room for
+    it, or a full disk that copies on write has none: the log itself does not depend on it.
+    """
+    if end + SEAL_BYTES <= file.size():
+        at = end + _SEAL_GAP
+        mark = framing.header_of(framing.MARK, (successor, 0), b"", seed=seed, offset=at, synced=at)
+        with suppress(DiskFull):
+            file.write_at(at, mark)
+            file.sync()
+
+
+def is_sealed(buffer: bytes, *, seed: int, end: int) -> bool:
+    """Tell whether a segment was sealed when its records ended at `end`."""
+    mark = framing.read_record(buffer, end + _SEAL_GAP, seed=seed)
+    return mark is not None and mark.kind == framing.MARK and mark.first_index != 0
+
+
 @dataclass(frozen=True, slots=True)
 class Sealed:
     """A segment that takes no more records."""
@@ -166,7 +193,7 @@ class Active:
 
     def has_room(self, payload_bytes: int) -> bool:
         """Tell whether a record with such a payload fits."""
-        return self.end + framing.record_bytes(payload_bytes) <= self.size
+        return self.end + framing.record_bytes(payload_bytes) + SEAL_BYTES <= self.size
 
     def push(self, kind: int, indexes: tuple[int, int], payload: bytes) -> None:
         """Gather a record; `write_and_sync` writes it. There must be room."""
@@ -224,7 +251,8 @@ class Active:
         """Let the system's cache go of it: only a start reads a segment."""
         self._file.uncache()
 
-    def sealed(self) -> Sealed:
-        """Return what is remembered of this segment when the next one takes over."""
+    def seal(self) -> Sealed:
+        """Note that the next segment has taken over; return what is remembered of this one."""
         assert not self._pending
+        seal(self._file, seed=self._seed, end=self.end, successor=self.number + 1)
         return Sealed(self.number, self.last_index, self.size)

@@ -152,7 +152,7 @@ class WriteAheadLog:
     @property
     def room_bytes(self) -> int:
         """How many bytes of records, headers and padding included, fit without a new segment."""
-        return self._active.size - self._active.end
+        return max(0, self._active.size - segment.SEAL_BYTES - self._active.end)
 
     def write(self) -> int:
         """Write what was gathered; return the descriptor that somebody else is to sync.
@@ -275,10 +275,11 @@ class WriteAheadLog:
         """Seal the active segment and begin the next one, with room for such a payload."""
         self._active.write_and_sync()
         preamble = segment.HEADER_BYTES + framing.record_bytes(len(self._state or b""))
+        needed = preamble + framing.record_bytes(payload_bytes) + segment.SEAL_BYTES
         self._active_done(
             self._begin(
                 number=self._active.number + 1,
-                size=max(self._next_size(), preamble + framing.record_bytes(payload_bytes)),
+                size=max(self._next_size(), needed),
                 previous_end=self._active.end,
                 first_index=first_index,
                 resets=resets,
@@ -286,7 +287,7 @@ class WriteAheadLog:
         )
 
     def _active_done(self, successor: Active) -> None:
-        self._sealed.append(self._active.sealed())
+        self._sealed.append(self._active.seal())
         self._active.uncache()
         self._active.close(vouch=False)
         self._active = successor

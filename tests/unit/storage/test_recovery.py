@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from contextlib import suppress
 
 import pytest
 
@@ -10,7 +11,7 @@ from coordsvc.base.errors import CorruptData
 from coordsvc.storage import framing, segment
 from coordsvc.storage.recovery import recover
 from coordsvc.storage.segment import Active, SegmentHeader
-from tests.sim.disk import SimFiles
+from tests.sim.disk import PowerLoss, SimFiles
 
 SIZE = 2000
 
@@ -83,6 +84,32 @@ def test_a_hole_in_the_live_log_names_the_missing_file():
     put(files, 3, first_index=2, previous_end=end)
     with pytest.raises(CorruptData, match=r"sim:/0000000000000002\.log: .* is missing"):
         recover(files, salt=7)
+
+
+def test_a_start_seals_what_a_crash_or_an_older_program_has_not():
+    files = disk()
+    put(files, 2, first_index=2, previous_end=put(files, 1, entry(1)))
+    recover(files, salt=7)
+    files.crash()
+    files.remove(segment.name_of(2))
+    with pytest.raises(CorruptData, match="which is missing"):
+        recover(files, salt=7)
+
+
+@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("step", range(1, 6))
+def test_no_seal_names_a_segment_that_a_loss_of_power_can_take_away(seed, step):
+    files = SimFiles(random.Random(seed))
+    put(files, 2, first_index=2, previous_end=put(files, 1, entry(1)))
+    files.rename(segment.name_of(2), "spare.tmp")
+    files.sync_names()
+    files.rename("spare.tmp", segment.name_of(2))  # and the process is killed
+    files.stop_at = files.steps + step
+    with suppress(PowerLoss):
+        recover(files, salt=7)
+    files.crash()
+    files.stop_at = None
+    assert recover(files, salt=7)[0].last_index == 1
 
 
 def test_a_segment_that_starts_at_another_index_is_damage():

@@ -11,7 +11,7 @@ from coordsvc.storage.wal import WriteAheadLog
 from tests.sim.disk import PowerLoss, SimFiles
 
 SALT = 7
-SEGMENT = 1_024
+SEGMENT = 1_024 + segment.SEAL_BYTES
 
 
 def log_of(seed=1):
@@ -123,3 +123,30 @@ def test_a_last_segment_that_was_cut_short_is_damaged_until_it_is_repaired(size)
     assert examine(files).damage == []
     recovered = WriteAheadLog.open(files, salt=SALT).recovered
     assert (recovered.state, recovered.last_index) == (b"new state", before.log.last_index)
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("step", range(1, 6))
+def test_a_log_without_its_newest_segment_is_damaged_until_it_has_the_new_state(seed, step):
+    files = log_of(seed)
+    files.remove(segment.name_of(3))
+    files.sync_names()
+    before = examine(files)
+    (damage,) = before.damage
+    assert "which is missing" in str(damage)
+    files.stop_at = files.steps + step
+    try:
+        cut(files, SimFiles(random.Random(3)), damage.offset)
+    except PowerLoss:
+        files.crash()
+    files.stop_at = None
+    for damage in examine(files).damage:
+        cut(files, SimFiles(random.Random(4)), damage.offset)
+    recovered = WriteAheadLog.open(files, salt=SALT).recovered
+    assert (recovered.state, recovered.last_index) == (b"new state", before.log.last_index)
+
+
+def test_a_segment_with_a_bad_header_is_not_also_told_as_missing():
+    files = log_of()
+    spoil(files, segment.name_of(3), 3)
+    assert [each.place for each in examine(files).damage] == [files.place_of(segment.name_of(3))]

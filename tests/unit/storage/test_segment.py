@@ -103,11 +103,35 @@ def test_the_active_segment_writes_what_a_scan_finds():
     ]
     assert [each.synced for each in records] == [64, 112, 112]
     assert end == log.end == log.synced
-    assert log.sealed() == Sealed(number=3, last_index=4, size=1000)
+    assert log.seal() == Sealed(number=3, last_index=4, size=1000)
+
+
+def test_a_seal_stands_behind_the_end_and_is_no_record_of_the_log():
+    log, files = active()
+    seed = framing.seed_of(salt=7, segment=3)
+    log.seal()
+    files.crash()
+    assert segment.scan(files.content_of("x"), seed=seed) == ([], 64)
+    assert segment.is_sealed(files.content_of("x"), seed=seed, end=64)
+
+
+def test_the_mark_of_a_clean_stop_is_no_seal():
+    log, files = active()
+    log.push(framing.ENTRIES, (1, 1), bytes(segment.SEAL_BYTES - 2 * framing.HEADER_BYTES))
+    log.close(vouch=True)
+    seed = framing.seed_of(salt=7, segment=3)
+    assert not segment.is_sealed(files.content_of("x"), seed=seed, end=64)
+
+
+def test_a_segment_that_an_older_program_has_filled_stays_without_a_seal():
+    log, files = active(size=64 + segment.SEAL_BYTES - 8)
+    before = files.content_of("x")
+    log.seal()
+    assert files.content_of("x") == before
 
 
 def test_room_counts_what_is_not_written_yet():
-    log, _ = active(size=64 + 48)
+    log, _ = active(size=64 + 48 + segment.SEAL_BYTES)
     assert log.has_room(8)
     assert not log.has_room(9)
     log.push(framing.ENTRIES, (1, 1), b"12345678")

@@ -222,15 +222,16 @@ class TestRollOver:
 
     def test_a_dropped_segment_is_used_again(self):
         files = disk()
+        opened(files, first_segment_bytes=SEGMENT).close()
         log = filled(files, 100)
-        while not files.names()[-1].startswith("spare"):
-            log.drop_before(101)
-            log.remove_dropped()
+        log.drop_before(101)
+        log.remove_dropped()
         assert SPARE in files.names()
         files.capacity = 0
         for index in range(101, 121):
             log.append(index, index, payload_of(index))
             log.sync()
+        assert SPARE not in files.names()
         files.crash()
         assert opened(files).last_index == 120
 
@@ -261,7 +262,7 @@ class TestRollOver:
             pass
         steps = files.steps
         log.append(1, 1, b"x" * 2000)
-        assert files.steps - steps == 4  # header, sync, rename, sync of names
+        assert files.steps - steps == 6  # header, sync, rename, sync of names, seal, sync
 
     def test_a_reset_log_starts_behind_the_snapshot_with_the_state(self):
         files = disk()

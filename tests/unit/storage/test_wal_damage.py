@@ -3,8 +3,10 @@
 import pytest
 
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull
+from coordsvc.storage.inspection import examine_log
 from tests.sim.disk import PowerLoss
 from tests.unit.storage.logs import (
+    SALT,
     disk,
     entries_of,
     filled,
@@ -101,7 +103,7 @@ class TestTornTails:
         log = filled(files, 30)
         assert log.segments > 1
         name = segments_of(files)[0]
-        used = len(files.content_of(name).rstrip(b"\0"))
+        used = examine_log(files, salt=SALT).segments[0].used_bytes
         files.flip_bit(name, used - 5)
         with pytest.raises(CorruptData, match=f"{name}: damaged at byte"):
             opened(files)
@@ -111,6 +113,16 @@ class TestTornTails:
         filled(files, 60)
         files.remove(segments_of(files)[1])
         with pytest.raises(CorruptData, match=r"0002\.log: this segment of the log is missing"):
+            opened(files)
+
+    @pytest.mark.parametrize("kept", [1, 2])
+    def test_so_are_the_newest_segments_if_they_are_missing(self, kept):
+        files = disk()
+        filled(files, 60)
+        files.crash()
+        for name in segments_of(files)[kept:]:
+            files.remove(name)
+        with pytest.raises(CorruptData, match=rf"goes on in 0+{kept + 1}\.log, which is missing"):
             opened(files)
 
     def test_a_segment_that_does_not_join_the_one_before_is_damage(self):
