@@ -137,8 +137,8 @@ def _leader(patient: Patient) -> Finding:
     if lost:
         return Finding(
             WARNING,
-            f"{lost} knows of none: it is cut off from the others",
-            "Look at the network between the peer ports, and at its log.",
+            f"{lost} knows of none: it is cut off from the others, or is no member",
+            "Its /readyz and its log say which. Look at the network between the peer ports.",
         )
     return Finding(OK, f"{cluster['leader']} leads in term {cluster['term']}")
 

@@ -125,7 +125,7 @@ def replace(name: str, member: str | None) -> None:
     """
     body = {} if member is None else {"member": member}
     new = name if member is None else member.partition("=")[0]
-    said = f"{new} learns, and votes in the place of {name} once it has caught up"
+    said = f"{new} learns, and takes the place of {name} once it has caught up"
     _change("POST", f"{_of(name)}/replace", body, said)
 
 

@@ -111,23 +111,27 @@ def target_of(membership: Membership, change: MembersChange) -> Target:
         Fault.TOO_MANY,
         f"a cluster has at most {limits.MEMBERS_MAX} members",
     )
-    return Target(tuple(voters), tuple(learners), tuple(infos.values()))
+    # Whoever has the name of a member that has gone is not the one that was to be replaced.
+    left = [
+        info if info.replaces in infos else replace(info, replaces="") for info in infos.values()
+    ]
+    return Target(tuple(voters), tuple(learners), tuple(left))
 
 
 def replacement_of(membership: Membership, old: NodeId, new: MemberInfo | None) -> MembersChange:
     """Return the change that puts `new` in the place of `old`; None: `old` itself, afresh.
 
     A new name learns first, and `old` votes until the new one does. The same name cannot: it
-    loses its vote at once, and gets it back when it has caught up.
+    loses its vote at once, and gets it back when it has caught up. Who takes the place of a
+    learner is to become what that was to.
     """
-    voted = old in membership.voters
-    if new is None or new.name == old:
-        known = membership.info_of(old)
-        same = new or MemberInfo(old, 0, known.peer, known.client, known.http)
-        return MembersChange(add=(replace(same, joins=voted or known.joins),), remove=(old,))
-    if voted:
+    voted, known = old in membership.voters, membership.info_of(old)
+    new = new or MemberInfo(old, 0, known.peer, known.client, known.http)
+    if voted and new.name != old:
         return MembersChange(add=(replace(new, joins=True, replaces=old),))
-    return MembersChange(add=(new,), remove=(old,))
+    replaces = known.replaces if known.replaces in membership.voters else ""
+    heir = replace(new, joins=voted or known.joins, replaces=replaces)
+    return MembersChange(add=(heir,), remove=(old,))
 
 
 def _check_newcomer(
@@ -139,6 +143,11 @@ def _check_newcomer(
             info.replaces in voters, Fault.NO_SUCH_MEMBER, f"{info.replaces} is no voting member"
         )
     for other in infos.values():
+        _require(
+            not info.replaces or info.replaces != other.replaces,
+            Fault.MEMBER_EXISTS,
+            f"{other.name} is to replace {info.replaces} already: replace or remove {other.name}",
+        )
         places = {other.peer, other.client, other.http} - {""}
         taken = sorted({info.peer, info.client, info.http} & places)
         # Who replaces another may well take its place.

@@ -80,6 +80,12 @@ class Gate:
                 f"{info.name} is of another cluster with the same name. One of the two was formed"
                 " by empty nodes: stop those, empty their folders, and start them with --join",
             )
+        if self._brings_a_foreign_folder(greeting):
+            return Dismissal(
+                index,
+                f"{info.name} was added with the data folder of another cluster of the same name:"
+                " stop it, move that folder away, and start it with --join",
+            )
         knows_better = theirs.index != index and theirs.supersedes(self._knowledge())
         if knows_better or not members_of(self._raft.membership):
             return None
@@ -93,7 +99,7 @@ class Gate:
                 index,
                 f"{info.name} came with another data folder: what it voted for and acknowledged is"
                 f" lost with the old one. If that is gone, `coordctl members replace {info.name}`"
-                " takes it in afresh; else start it with the old folder",
+                " at another member takes it in afresh; else start it with the old folder",
             )
         return None
 
@@ -107,6 +113,21 @@ class Gate:
             own.name in greeting.unmet
             and is_sole_voter(membership, own.name)
             and membership.info_of(own.name).identity == own.identity != 0
+        )
+
+    def _brings_a_foreign_folder(self, greeting: Greeting) -> bool:
+        """Tell whether a newcomer is a member elsewhere: what it knows does not count here.
+
+        Only of one that was added. Anybody else may be what is left of the true cluster, and we
+        nodes that were emptied.
+        """
+        info, theirs, ours = greeting.info, greeting.knowledge.folders, self._knowledge().folders
+        return (
+            info.name in self._raft.membership.learners
+            and not self._raft.membership.info_of(info.name).identity
+            and info.identity in theirs
+            and self._own.identity in ours
+            and not any(folder in ours for folder in theirs)
         )
 
     def _membership_of(self, name: NodeId) -> Membership | None:

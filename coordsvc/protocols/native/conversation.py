@@ -141,6 +141,9 @@ class NativeConversation(Connection):
             self.rejected(codes.STOPPING, "this server is stopping")
         elif self._replica.health.refusal:
             self.rejected(codes.BEHIND, self._replica.health.refusal)
+        elif hello.session == ops.NO_SESSION and self._replica.members.gate.standing:
+            # What it holds is not kept up to date. With a session, the lack of a leader tells.
+            self.rejected(codes.BEHIND, self._replica.members.gate.standing)
         elif hello.session > 0:
             self._replica.read(
                 self,

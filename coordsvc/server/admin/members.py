@@ -33,6 +33,9 @@ _STATUS_OF: Final[Mapping[Fault, HTTPStatus]] = {
     Fault.OUTCOME_UNKNOWN: HTTPStatus.GATEWAY_TIMEOUT,
 }
 """All other faults are conflicts."""
+_TRIES: Final = 20
+_PAUSE_S: Final = 0.1
+"""For a node that is behind to hear of the membership in force."""
 
 
 class Members:
@@ -86,20 +89,35 @@ class Members:
         body = await body_of(request)
         text = text_in(body, "member", "")
         new = _info(text, joins=True) if text else None
-        old = request.match_info["id"]
-        change = replacement_of(self._server.replica.raft.membership, old, new)
-        return await self._made(request, change, _revision_in(body))
+        old, meant = request.match_info["id"], _revision_in(body)
+        raft, tries = self._server.replica.raft, 0
+        # What a replacement is depends on the membership, of which this node may know an old one.
+        while True:
+            known, change = raft.membership_index, replacement_of(raft.membership, old, new)
+            if meant not in (ANY_REVISION, known):
+                text = f"the membership is at revision {known} here, not {meant}"
+                return self._told(request, change, MembersOutcome(Fault.BAD_VERSION, text, known))
+            outcome, tries = await self._outcome_of(change, known), tries + 1
+            if outcome.fault is not Fault.BAD_VERSION or tries == _TRIES:
+                return self._told(request, change, outcome)
+            await asyncio.sleep(_PAUSE_S)
 
     async def _made(
         self, request: web.Request, change: MembersChange, revision: Index
     ) -> web.Response:
-        server = self._server
+        return self._told(request, change, await self._outcome_of(change, revision))
+
+    async def _outcome_of(self, change: MembersChange, revision: Index) -> MembersOutcome:
         asked = MembersChange(change.add, change.promote, change.remove, revision)
         answer: asyncio.Future[MembersOutcome] = asyncio.get_running_loop().create_future()
-        server.replica.change_members(asked, lambda outcome: _settle(answer, outcome))
-        server.driver.schedule()
-        outcome = await answer
-        server.log.warning(
+        self._server.replica.change_members(asked, lambda outcome: _settle(answer, outcome))
+        self._server.driver.schedule()
+        return await answer
+
+    def _told(
+        self, request: web.Request, change: MembersChange, outcome: MembersOutcome
+    ) -> web.Response:
+        self._server.log.warning(
             "members changed by an operator" if outcome.fault is None else "members not changed",
             add=[info.name for info in change.add], promote=list(change.promote),
             remove=list(change.remove), by=request.remote, reason=outcome.text,

@@ -68,7 +68,7 @@ def test_who_was_removed_is_not_believed_while_others_reach_the_leader(ctl, monk
         (
             ["replace", "n2", "n4=h"],
             ("POST", f"{PATH}/n2/replace", {"member": "n4=h"}),
-            "n4 learns, and votes in the place of n2",
+            "n4 learns, and takes the place of n2",
         ),
     ],
 )

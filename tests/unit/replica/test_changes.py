@@ -88,6 +88,30 @@ def test_what_does_not_fit_is_refused(change, fault):
     assert refused.value.text
 
 
+HEIR = MemberInfo("d", 4, "b:1", joins=True, replaces="b")
+REPLACING = of("a", "b", learners=("d",), infos=(A, B, HEIR))
+
+
+@pytest.mark.parametrize("new", [None, MemberInfo("e", 0, "b:1")], ids=["afresh", "another"])
+def test_who_replaces_a_newcomer_replaces_whom_that_was_to(new):
+    (*_, heir) = target_of(REPLACING, replacement_of(REPLACING, "d", new)).infos
+    assert (heir.identity, heir.joins, heir.replaces) == (0, True, "b")
+
+
+def test_who_replaces_a_learner_for_good_does_not_vote_either():
+    change = replacement_of(of("a", learners=("b",)), "b", MemberInfo("d", joins=True))
+    assert change.add == (MemberInfo("d"),)
+
+
+def test_a_member_is_replaced_by_one_other_only():
+    with pytest.raises(RefusedChange, match="d is to replace b already"):
+        target_of(REPLACING, replacement_of(REPLACING, "b", MemberInfo("e")))
+
+
+def test_who_was_removed_meanwhile_is_not_replaced_when_its_name_comes_back():
+    assert target(REPLACING, remove=("b",)).infos == (A, MemberInfo("d", 4, "b:1", joins=True))
+
+
 def test_who_replaces_another_may_be_where_that_is():
     new = MemberInfo("d", 0, "b:1", joins=True, replaces="b")
     assert target(of("a", "b"), add=(new,)).learners == ("d",)

@@ -70,6 +70,24 @@ def test_who_knows_a_later_membership_is_let_in():
     assert is_wanted(gate, "b", 3, index=11)
 
 
+@pytest.mark.parametrize("index", [5, 11])
+def test_a_newcomer_with_the_folder_of_another_cluster_is_not_let_in_whatever_it_knows(index):
+    gate, _ = gate_of(Membership(("a", "b"), (), ("d",), infos=(A, B)))
+
+    def refusal(*folders):
+        return gate.refusal_of(Greeting(MemberInfo("d", 4), Knowledge(index, folders=folders)))
+
+    assert "data folder of another cluster" in refusal(4, 8, 9).text
+    assert refusal(2, 4, 9) is None, "it was a member here before"
+    assert refusal(8, 9) is None, "it is learning the beginning of our log"
+
+
+def test_what_is_left_of_the_true_cluster_is_heard_by_nodes_that_were_emptied():
+    for name in "cd":
+        greeting = Greeting(MemberInfo(name, 4), Knowledge(11, folders=(4, 8, 9)))
+        assert gate_of()[0].refusal_of(greeting) is None
+
+
 def test_nothing_of_another_cluster_with_the_same_name_gets_to_one_that_decides_alone():
     """Empty nodes that name it among their members, and were started without --join."""
     alone = Membership(("a",), infos=(A,))

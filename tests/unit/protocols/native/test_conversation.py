@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from coordsvc.base import limits
 from coordsvc.protocols.native.reads import SHORT_DATA_BYTES
 from coordsvc.replica.codec import command_prefix
+from coordsvc.replica.messages import Dismissal
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.protocols.native.conftest import SERVERS, House
@@ -294,6 +295,12 @@ def test_a_stopping_server_takes_nobody_in(house):
 def test_a_server_that_is_being_sent_a_snapshot_takes_nobody_in(house):
     house.replica.health.await_snapshot(1_000, house.replica.now)
     assert house.guest().hello()[0][:2] == [ops.GOODBYE, codes.BEHIND]
+
+
+def test_a_server_that_is_no_member_lets_nobody_in_to_read(house):
+    house.replica.members.gate.dismissed("b", Dismissal(10**6, "a is not a member"))
+    (goodbye,) = house.guest().hello(session=ops.NO_SESSION)
+    assert goodbye[:3] == [ops.GOODBYE, codes.BEHIND, "a is not a member"]
 
 
 def test_a_server_whose_state_differs_takes_nobody_in(house):

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
+
+from coordsvc.raft.messages import MemberInfo
+from coordsvc.replica.changes import MembersChange
 
 PATH = "/v1/cluster/members"
 
@@ -54,6 +59,23 @@ async def test_a_learner_comes_and_goes(node):
 async def test_a_member_that_cannot_be_added_is_refused(node, body, status, code):
     response = await node.http.post(PATH, json=body)
     assert (response.status, (await response.json())["code"]) == (status, code)
+
+
+async def test_a_replacement_is_worked_out_anew_if_the_membership_was_another(node):
+    replica = node.server.replica
+    before = replica.raft.membership_index
+    orders = replica.members.change
+
+    def overtaken(_members, change, answer, now):
+        if replica.raft.membership_index == before:
+            orders(MembersChange(add=(MemberInfo("n2", joins=True),)), lambda _: None, now)
+        orders(change, answer, now)
+
+    with mock.patch.object(type(replica.members), "change", overtaken):
+        response = await node.http.post(f"{PATH}/n2/replace", json={})
+    assert [each["joins"] for each in (await response.json())["members"]] == [False, True]
+    response = await node.http.post(f"{PATH}/n2/replace", json={"revision": before})
+    assert (await response.json())["code"] == "bad_version"
 
 
 async def test_the_last_voter_stays(node):
