@@ -125,7 +125,7 @@ def mend(folder: DataFolder, report: FolderReport, plan: Plan, *, now: datetime)
     salt = folder.identity.salt
     state = encode_hard_state(HardState(_term_of(report) + TERM_BUMP, None))
     repair.cut(folder.log, kept, plan.segment, plan.offset, salt=salt, state=state)
-    WriteAheadLog.open(folder.log, salt=salt, first_state=state).close()
+    WriteAheadLog.open(folder.log, salt=salt).close()
     return place
 
 

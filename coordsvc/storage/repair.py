@@ -10,6 +10,7 @@ from typing import Final
 
 from coordsvc.storage import framing, recovery, segment
 from coordsvc.storage.files import Files
+from coordsvc.storage.wal import WriteAheadLog
 
 _COPY_BYTES: Final = 1 << 20
 
@@ -31,8 +32,7 @@ def cut(files: Files, kept: Files, number: int, offset: int, *, salt: int, state
     """End the log at byte `offset` of segment `number`: nothing behind it counts any more.
 
     The new hard state takes the place of what is cut, before anything else goes: or a crash could
-    leave a log that looks whole, and a node that votes as if it never had. If no segment is left,
-    the caller is to start a log that has the state from its beginning.
+    leave a log that looks whole, and a node that votes as if it never had.
     """
     names = _names_from(files, number)
     keep(files, kept, names)
@@ -41,6 +41,9 @@ def cut(files: Files, kept: Files, number: int, offset: int, *, salt: int, state
         offset = _end_of(files, number, salt)
     if offset:
         offset = _put_state(files, number, offset, salt, state)
+    else:
+        last = segment.number_of(names[-1]) or 0
+        WriteAheadLog.begin_anew(files, salt=salt, number=last + 1, state=state)
     for name in reversed(names):
         if segment.number_of(name) != number:
             files.remove(name)
@@ -74,14 +77,23 @@ def _end_of(files: Files, number: int, salt: int) -> int:
 
 
 def _put_state(files: Files, number: int, offset: int, salt: int, state: bytes) -> int:
-    """Write a hard state over what stands at `offset`, durably; return where it ends."""
+    """Write a hard state over what stands at `offset`, durably; return where it ends.
+
+    First a gap and a mark go behind its place. So the state cannot join what stands there to the
+    log again, with older states in it; and the log is damaged until that has been cleared.
+    """
     seed = framing.seed_of(salt=salt, segment=number)
+    end = offset + framing.record_bytes(len(state))
+    at = end + framing.ALIGNMENT
+    mark = framing.header_of(framing.MARK, (0, 0), b"", seed=seed, offset=at, synced=at)
     head = framing.header_of(framing.STATE, (0, 0), state, seed=seed, offset=offset, synced=offset)
     file = files.open(segment.name_of(number))
+    file.write_at(end, bytes(framing.ALIGNMENT) + mark)
+    file.sync()
     file.write_at(offset, head + state + framing.padding_of(len(state)))
     file.sync()
     file.close()
-    return offset + framing.record_bytes(len(state))
+    return end
 
 
 def _clear_behind(files: Files, number: int, offset: int, salt: int) -> None:

@@ -41,6 +41,7 @@ class WriteAheadLog:
         sealed: list[Sealed],
         active: Active | None,
         first_segment_bytes: int,
+        first_number: int = 1,
     ) -> None:
         self._files = files
         self._salt = salt
@@ -56,11 +57,11 @@ class WriteAheadLog:
         """What was found at opening. The caller may clear it when it has taken it over."""
         if active is None:
             active = self._begin(
-                number=1,
+                number=first_number,
                 size=min(first_segment_bytes, segment_bytes),
                 previous_end=0,
                 first_index=1,
-                resets=False,
+                resets=first_number > 1,
             )
         self._active = active
 
@@ -72,9 +73,8 @@ class WriteAheadLog:
         salt: int = 0,
         segment_bytes: int = limits.SEGMENT_BYTES,
         first_segment_bytes: int = FIRST_SEGMENT_BYTES,
-        first_state: bytes | None = None,
     ) -> WriteAheadLog:
-        """Recover the log in `files`, or start one, which has `first_state` from its beginning.
+        """Recover the log in `files`, or start one.
 
         `salt` is the folder's own random number, below 2**32; it enters every checksum.
 
@@ -85,8 +85,6 @@ class WriteAheadLog:
 
         """
         recovered, sealed, active = recover(files, salt=salt)
-        if active is None:
-            recovered.state = first_state
         return cls(
             files,
             salt=salt,
@@ -96,6 +94,25 @@ class WriteAheadLog:
             active=active,
             first_segment_bytes=first_segment_bytes,
         )
+
+    @classmethod
+    def begin_anew(cls, files: Files, *, salt: int, number: int, state: bytes) -> None:
+        """Make all segments void at one stroke, by a later one, `number`, that holds only `state`.
+
+        Raises:
+            DiskFailed, DiskFull: the disk did not let us.
+
+        """
+        cls(
+            files,
+            salt=salt,
+            segment_bytes=limits.SEGMENT_BYTES,
+            recovered=RecoveredLog(state),
+            sealed=[],
+            active=None,
+            first_segment_bytes=FIRST_SEGMENT_BYTES,
+            first_number=number,
+        ).close()
 
     @property
     def last_index(self) -> int:

@@ -85,7 +85,7 @@ def test_segments_before_a_sound_one_are_dropped():
     assert list(contents(kept)) == [segment.name_of(1)]
 
 
-@pytest.mark.parametrize("step", range(1, 16))
+@pytest.mark.parametrize("step", range(1, 24))
 @pytest.mark.parametrize("place", [3, 400], ids=["header", "record"])
 @pytest.mark.parametrize("number", [1, 2, 3])
 def test_a_crash_at_any_step_of_a_cut_leaves_damage_or_the_log_that_was_wanted(step, place, number):
@@ -107,7 +107,7 @@ def test_a_crash_at_any_step_of_a_cut_leaves_damage_or_the_log_that_was_wanted(s
         cut(files, SimFiles(random.Random(4)), first.offset, segment.number_of(first.place[5:]))
         report = examine(files)
     assert (report.damage, report.log.last_index) == ([], good)
-    assert report.log.state == (b"new state" if report.segments else None)
+    assert report.log.state == b"new state"
 
 
 @pytest.mark.parametrize("size", [segment.HEADER_BYTES, 100, 300, SEGMENT - 1])
@@ -126,7 +126,7 @@ def test_a_last_segment_that_was_cut_short_is_damaged_until_it_is_repaired(size)
 
 
 @pytest.mark.parametrize("seed", range(4))
-@pytest.mark.parametrize("step", range(1, 6))
+@pytest.mark.parametrize("step", range(1, 8))
 def test_a_log_without_its_newest_segment_is_damaged_until_it_has_the_new_state(seed, step):
     files = log_of(seed)
     files.remove(segment.name_of(3))
@@ -150,3 +150,22 @@ def test_a_segment_with_a_bad_header_is_not_also_told_as_missing():
     files = log_of()
     spoil(files, segment.name_of(3), 3)
     assert [each.place for each in examine(files).damage] == [files.place_of(segment.name_of(3))]
+
+
+@pytest.mark.parametrize("step", range(1, 12))
+def test_the_new_state_does_not_fill_the_place_of_an_old_one_and_join_what_is_behind(step):
+    files = SimFiles(random.Random(step))
+    wal = WriteAheadLog.open(files, salt=SALT, first_segment_bytes=SEGMENT)
+    for term in range(1, 5):
+        wal.save_state(b"of term %d" % term)
+        wal.sync()
+    wal.close()
+    spoil(files, segment.name_of(1), 130)
+    (damage,) = examine(files).damage
+    files.stop_at = files.steps + step
+    try:
+        cut(files, SimFiles(random.Random(3)), damage.offset, 1)
+    except PowerLoss:
+        files.crash()
+    files.stop_at = None
+    assert examine(files).damage or examine(files).log.state == b"new state"
