@@ -18,9 +18,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Final
 
-import click
-
 from coordsvc.cli.descendants import with_descendants
+from coordsvc.cli.streams import tell
 from coordsvc_client.blocking import Connection
 from coordsvc_client.claims import Claim, ClaimState
 from coordsvc_client.clock import clock_ms
@@ -235,8 +234,7 @@ class GuardedChild:
             _signal(group, signal.SIGKILL)
         if has_survivors and not self.out_of_reach:  # told last: a full pipe must not delay a kill
             self.out_of_reach = True
-            with contextlib.suppress(OSError):  # nobody reads it
-                click.echo(f"coordctl: {self._claim.path}: {OUT_OF_REACH}", err=True)
+            tell(f"coordctl: {self._claim.path}: {OUT_OF_REACH}")
 
     @contextlib.contextmanager
     def _signals(self) -> Iterator[socket.socket]:

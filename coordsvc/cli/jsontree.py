@@ -6,6 +6,7 @@ A line is a node, its parents before it: {"path": "/cfg/db", "value": "...", "en
 from __future__ import annotations
 
 import json
+import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Sequence
 from typing import BinaryIO, Final, NamedTuple, cast
@@ -20,12 +21,14 @@ from coordsvc.cli.exits import DENIED, OTHER
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.reading import items
 from coordsvc.cli.shared import Failure, Shared, failures, parameters, shared
+from coordsvc.cli.streams import tell
 from coordsvc_client.blocking import Answer, CallFailed, Connection
 
 SPECIAL: Final = "/zookeeper"
 """What is below it belongs to the service itself."""
 AT_ONCE: Final = limits.OUTBOX_BYTES_MAX // limits.DATA_BYTES_MAX
 """So many nodes are read at once: a server has room for their answers, however large they are."""
+_NUMBERED: Final = re.compile(r".*\d{10}")
 
 
 @click.command(params=parameters())
@@ -33,7 +36,8 @@ AT_ONCE: Final = limits.OUTBOX_BYTES_MAX // limits.DATA_BYTES_MAX
 def export(path: str) -> None:
     """Print the tree at PATH (by default everything) as lines of JSON, for coordctl import json.
 
-    Ephemeral nodes are left out, and access rules. What you may not read is left out too, with all
+    Only paths and data are printed: no access rules, times to live or sequence counters, and
+    neither ephemeral nodes nor the data of /. What you may not read is left out too, with all
     below it; then the exit code is 6. While others write, this is no picture of one moment: for a
     backup of everything take coordctl snapshot save.
     """
@@ -41,10 +45,11 @@ def export(path: str) -> None:
     with options.reader() as connection, failures(path):
         answer = connection.call(ops.GET, path, timeout_s=options.timeout_s)
         data, numbers, *_ = answers.array(answer.value)
-        if path != paths.ROOT:
+        stat = answers.stat(numbers)
+        if path != paths.ROOT and stat["kind"] != ops.EPHEMERAL:
             _print(_Node(path, answers.data(data)))
         walk = _Walk(connection, options)
-        for node in walk.below(path, answers.stat(numbers)["num_children"]):
+        for node in walk.below(path, stat["num_children"]):
             _print(node)
     if walk.hidden:
         raise Failure(
@@ -127,6 +132,7 @@ def import_json(file: BinaryIO, *, dry_run: bool) -> None:
     nodes = list(_read(file))
     options = shared()
     done = {"created": 0, "set": 0, "equal": 0}
+    _warn_of_numbers(nodes)
     with options.writer() as connection:
         for some in _portions(nodes):
             verbs = {path: _verb_for(some[path], now) for path, now in _get(connection, some)}
@@ -143,6 +149,15 @@ def import_json(file: BinaryIO, *, dry_run: bool) -> None:
         output.print_json(done)
     else:
         options.say("  ".join(f"{verb} {count}" for verb, count in done.items()))
+
+
+def _warn_of_numbers(nodes: Iterable[_Node]) -> None:
+    if numbered := next((node.path for node in nodes if _NUMBERED.fullmatch(node.path)), ""):
+        tell(
+            f"coordctl: warning: {output.printable(numbered)} looks sequential, but counters are"
+            " not imported: later sequential creates beside it may sort before it, or be refused."
+            " `coordctl import zookeeper` from the other cluster carries them."
+        )
 
 
 def _portions(nodes: Iterable[_Node]) -> Iterator[dict[str, _Node]]:
@@ -210,12 +225,15 @@ def _read(lines: Iterable[bytes]) -> Iterator[_Node]:
 def _node_of(line: object) -> _Node:
     fields = cast("Fields", line) if isinstance(line, dict) else {}
     path, value, encoding = (fields.get(name) for name in ("path", "value", "encoding"))
-    if not isinstance(path, str) or path == paths.ROOT:
+    if not isinstance(path, str) or path == paths.ROOT or "value" not in fields:
         raise ValueError('a line is such as {"path": "/a", "value": "b"}')
     if fault := paths.fault_of(path):
         raise ValueError(fault)
     if value is None:
         return _Node(path, None)
-    if not isinstance(value, str) or encoding not in {None, "utf-8", "base64"}:
+    if not isinstance(value, str) or encoding not in (None, "utf-8", "base64"):
         raise ValueError("the value has to be a string, its encoding utf-8 or base64")
-    return _Node(path, b64decode(value, validate=True) if encoding == "base64" else value.encode())
+    data = b64decode(value, validate=True) if encoding == "base64" else value.encode()
+    if len(data) > limits.DATA_BYTES_MAX:
+        raise ValueError(f"the value has {len(data)} bytes, a node at most {limits.DATA_BYTES_MAX}")
+    return _Node(path, data)

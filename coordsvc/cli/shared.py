@@ -5,7 +5,6 @@ The options may stand before or after the name of the command; the later one cou
 
 from __future__ import annotations
 
-import io
 import math
 import sys
 from collections.abc import Iterator
@@ -22,7 +21,7 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.cli import exits
 from coordsvc.cli.lazy import LazyGroup
 from coordsvc.cli.output import FORMATS
-from coordsvc.cli.streams import give_up_output, open_missing
+from coordsvc.cli.streams import give_up_output, open_missing, tell, write_in_full
 from coordsvc_client.blocking import CallFailed, Connection, Unreachable
 from coordsvc_client.dialing import DEFAULT_ENDPOINTS, ENDPOINTS_VARIABLE, Secure, host_and_port
 
@@ -101,7 +100,7 @@ class Shared:
     def say(self, text: str) -> None:
         """Tell a person what was done, unless nobody wants to know."""
         if not self.quiet:
-            click.echo(text, err=True)
+            tell(text)
 
 
 def shared() -> Shared:
@@ -264,7 +263,7 @@ class CtlGroup(LazyGroup):
                 return super().invoke(ctx)
         except Failure as failure:
             if str(failure):
-                click.echo(f"coordctl: {failure}", err=True)
+                tell(f"coordctl: {failure}")
             ctx.exit(failure.exit_code)
 
 
@@ -289,8 +288,7 @@ def failures(about: str | None = None) -> Iterator[None]:
 def run(cli: click.Group) -> NoReturn:
     """Run a command line and end the process with its exit code."""
     open_missing()
-    if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="backslashreplace")  # a terminal that is not of UTF-8
+    write_in_full()
     try:
         code: object = cli.main(prog_name="coordctl", standalone_mode=False)
     except click.ClickException as error:

@@ -12,6 +12,7 @@ from coordsvc.cli import answers, output
 from coordsvc.cli.guard import CannotRunError
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.shared import Failure, failures, parameters, shared
+from coordsvc.cli.streams import tell
 from coordsvc_client.blocking import CallFailed, Change, Connection
 from coordsvc_client.watching import RESYNC
 
@@ -95,4 +96,4 @@ def _run(command: tuple[str, ...], change: Change) -> None:
         cannot = CannotRunError(error)
         raise Failure(f"{command[0]}: {cannot}", cannot.exit_code) from None
     if done.returncode:
-        click.echo(f"coordctl: {command[0]} ended with exit code {done.returncode}", err=True)
+        tell(f"coordctl: {command[0]} ended with exit code {done.returncode}")

@@ -11,6 +11,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import answers, output
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.shared import Seconds, Shared, failures, parameters, shared
+from coordsvc.cli.streams import tell
 from coordsvc_client import deletion
 from coordsvc_client.blocking import Answer, CallFailed, Connection
 
@@ -150,7 +151,7 @@ def _remove(connection: Connection, options: Shared, wanted: tuple[str, int, boo
         except CallFailed as error:
             if error.code not in deletion.EXPECTED:
                 if is_begun:
-                    click.echo(f"coordctl: a part of {path} is removed; of the rest:", err=True)
+                    tell(f"coordctl: a part of {path} is removed; of the rest:")
                 raise
             reply = error.code, None
         is_begun = is_begun or deletion.has_deleted(op, reply)

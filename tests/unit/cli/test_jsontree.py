@@ -133,6 +133,17 @@ def test_an_import_says_what_was_refused_and_what_was_done_before(ctl, tree, ser
     assert "/d: " in told.stderr
 
 
+def test_an_import_warns_that_it_does_not_carry_sequence_counters(ctl, tree):
+    told = ctl("import", "json", "-", input='{"path": "/a/job-0000000007", "value": "x"}')
+    assert (told.exit_code, "/a/job-0000000007 looks sequential" in told.stderr) == (0, True)
+
+
+def test_an_ephemeral_node_is_left_out_also_if_it_is_asked_for(ctl, tree, server):
+    server.answers[ops.GET] = lambda _: (codes.OK, [b"2", stat(kind=ops.EPHEMERAL)])
+    told = ctl("export", "/a/e")
+    assert (told.exit_code, told.stdout) == (0, "")
+
+
 def test_a_dry_run_writes_nothing(ctl, tree, server):
     told = ctl("import", "json", "-", "--dry-run", input='{"path": "/new", "value": "x"}\n')
     assert told.stderr == "would be created /new\ncreated 1  set 0  equal 0\n"
@@ -146,15 +157,18 @@ def test_a_dry_run_writes_nothing(ctl, tree, server):
         "[]",
         "[" * 100_000,
         '{"value": "x"}',
-        '{"path": "/"}',
-        '{"path": "relative"}',
+        '{"path": "/", "value": "x"}',
+        '{"path": "relative", "value": "x"}',
+        '{"path": "/a", "data": "would have emptied it"}',
+        '{"path": "/a", "value": "x", "encoding": []}',
+        pytest.param(json.dumps({"path": "/a", "value": "x" * (2**20 + 1)}), id="too long"),
         '{"path": "/a", "value": 5}',
         '{"path": "/a", "value": "x", "encoding": "rot13"}',
         '{"path": "/a", "value": "?", "encoding": "base64"}',
     ],
 )
 def test_a_line_that_is_no_node_is_named_before_anything_is_written(ctl, tree, server, line):
-    told = ctl("import", "json", "-", input=f'{{"path": "/new"}}\n\n{line}\n')
+    told = ctl("import", "json", "-", input=f'{{"path": "/new", "value": null}}\n\n{line}\n')
     assert told.exit_code == 1
     assert "line 3: " in told.stderr
     assert server.asked(ops.PUT) == []

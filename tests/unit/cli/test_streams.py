@@ -1,3 +1,4 @@
+import os
 import subprocess
 import sys
 
@@ -31,3 +32,24 @@ def test_a_stream_that_is_there_is_left_alone():
     before = sys.stdin, sys.stdout, sys.stderr
     open_missing()
     assert (sys.stdin, sys.stdout, sys.stderr) == before
+
+
+def run(program, *flags, **streams):
+    program = f"import sys; from coordsvc.cli import output, streams; {program}"
+    return subprocess.run([sys.executable, *flags, "-c", program], check=False, **streams)
+
+
+def test_what_nobody_can_be_told_does_not_change_the_exit_code():
+    reading, writing = os.pipe()
+    os.close(reading)
+    done = run("streams.tell('one'); streams.tell('two'); sys.exit(75)", stderr=writing)
+    os.close(writing)
+    assert done.returncode == 75
+
+
+def test_a_value_is_not_cut_short_in_silence_where_python_runs_unbuffered(tmp_path):
+    limit = "import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))"
+    program = f"{limit}; streams.write_in_full(); output.print_data(bytes(50_000))"
+    with (tmp_path / "value").open("wb") as file:
+        done = run(program, "-u", stdout=file, stderr=subprocess.PIPE)
+    assert b"File too large" in done.stderr
