@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
+import time
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import click
@@ -76,7 +77,7 @@ def show(
 ) -> None:
     """Print the settings as a TOML file that can be used as one."""
     resolved = resolve_or_exit(config, zoo_cfg, given)
-    _tell(resolved)
+    _tell(resolved.warnings)
     for choice in resolved.choices:
         line = f"{choice.option.name} = {_toml_of(choice.text)}"
         click.echo(f"{line:<48} # {choice.origin}" if origin else line)
@@ -89,16 +90,19 @@ def check(config: Path | None, zoo_cfg: Path | None, **given: str | bool | None)
     What of a zoo.cfg is not honoured is told as well.
     """
     resolved = resolve_or_exit(config, zoo_cfg, given)
-    _tell(resolved)
+    _tell(resolved.warnings)
     try:
-        Certificates(resolved.settings, SilentLogger())
+        certificates = Certificates(resolved.settings, SilentLogger())
     except SetupError as error:
         click.echo(f"coordsvc: {error}", err=True)
         raise SystemExit(SETUP_EXIT) from None
+    _tell(certificates.doubts())
+    if certificates.first_end_s < time.time():
+        _tell(["a certificate of this node has expired: nobody who checks it will connect"])
 
 
-def _tell(resolved: Resolved) -> None:
-    for warning in resolved.warnings:
+def _tell(warnings: Iterable[str]) -> None:
+    for warning in warnings:
         click.echo(f"coordsvc: warning: {warning}", err=True)
 
 

@@ -32,9 +32,16 @@ LOOK_S: Final = 2.0
 DAY_S: Final = 86_400.0
 SOON_S: Final = 14 * DAY_S
 """A certificate that expires so soon is told of each day: programs renew theirs earlier."""
+SHARED_CA: Final = (
+    "one CA is in both tls-client-ca-file and peer-tls-ca-file: whoever has a client's certificate "
+    "can act as a member, and read and change everything. Have one that signs for members only"
+)
 
-Stamp: TypeAlias = tuple[int, int, int] | None
-"""What tells a file from the one before it: inode, time, size. None: there is no such file."""
+Stamp: TypeAlias = tuple[int, int, int, int] | None
+"""What tells a file from the one before it: inode, times, size. None: there is no such file.
+
+The second time is that of a chmod or chown, by which it may have become readable.
+"""
 
 
 class Renewed(Generic[T]):
@@ -89,8 +96,7 @@ class Renewed(Generic[T]):
         self._tried = found
         names = ", ".join(map(str, self._files))
         try:
-            self.current = await asyncio.to_thread(self._make)
-            self.end_s = await asyncio.to_thread(end_of, self.certificate)
+            self.current, self.end_s = await asyncio.to_thread(self._made_anew)
         except SetupError as error:
             self._log.warning(
                 "certificates cannot be renewed",
@@ -99,6 +105,12 @@ class Renewed(Generic[T]):
             )
         else:
             self._log.info("certificates renewed", files=names)
+
+    def _made_anew(self) -> tuple[T, float]:
+        made, end_s = self._make(), end_of(self.certificate)
+        if end_s < time.time() < self.end_s:
+            raise SetupError(f"{self.certificate}: has expired")
+        return made, end_s
 
 
 def _stamps(files: tuple[Path, ...]) -> tuple[Stamp, ...]:
@@ -110,7 +122,7 @@ def _stamp(file: Path) -> Stamp:
         found = file.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return found.st_ino, found.st_mtime_ns, found.st_ctime_ns, found.st_size
 
 
 class Certificates:
@@ -140,6 +152,16 @@ class Certificates:
         """When the first that this node shows expires, in s since 1970; inf: it shows none."""
         return min((each.end_s for each in self._all), default=inf)
 
+    def doubts(self) -> list[str]:
+        """Return what lets a node start, but is seldom meant."""
+        if self.clients is None or self.members is None:
+            return []
+        clients, members = self.clients.current, self.members.current.accepts
+        signers = [set(each.get_ca_certs(binary_form=True)) for each in (clients, members)]
+        if clients.verify_mode == ssl.CERT_NONE or signers[0].isdisjoint(signers[1]):
+            return []
+        return [SHARED_CA]
+
     def peer_tls(self) -> PeerTls | None:
         """Return how members speak TLS; None: not at all."""
         members = self.members
@@ -149,6 +171,8 @@ class Certificates:
 
     def start(self) -> None:
         """Begin to look whether files have changed, and to tell which expire soon."""
+        for doubt in self.doubts():
+            self._log.warning("certificates are doubtful", reason=doubt)
         for each in self._all:
             each.start()
         if self._all:

@@ -43,7 +43,7 @@ _KEYWORDS: Final = {
 }
 _EMAIL: Final = "1.2.840.113549.1.9.1"
 _IA5_STRING: Final = 0x16
-_SPECIAL: Final = frozenset(',+"\\<>;')
+_SPECIAL: Final = frozenset(',+"\\<>;=#')
 
 Subject: TypeAlias = Sequence[Sequence[tuple[str, str]]]
 """A subject as the ssl module gives it: one sequence of (type, value) for each relative name."""
@@ -210,7 +210,7 @@ def _pair(pair: tuple[str, str]) -> str:
 
 def _escaped(value: str) -> str:
     text = "".join(f"\\{each}" if each in _SPECIAL else each for each in value)
-    if text[:1] in {"#", " "}:
+    if text.startswith(" "):
         text = f"\\{text}"
     if text.endswith(" ") and len(text) > 1:
         text = f"{text[:-1]}\\ "

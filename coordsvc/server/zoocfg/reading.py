@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import socket
 from pathlib import Path
 from typing import Final
@@ -47,11 +48,21 @@ def read(file: Path) -> Translation:
 
 def _text_of(file: Path) -> str:
     try:
-        return file.read_text(encoding="utf-8")
+        return _decoded(file.read_bytes())
     except OSError as error:
         raise SetupError(f"{file}: cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:
         raise SetupError(f"{file}: is not text: {error}") from error
+
+
+def _decoded(data: bytes) -> str:
+    """Return UTF-8, or else Latin-1, in which Java reads such files; UTF-16 is neither."""
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            raise
+        return data.decode("latin-1")
 
 
 def _my_id_in(folder: Path) -> str | None:

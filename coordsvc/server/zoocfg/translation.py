@@ -33,6 +33,9 @@ OWN_FOLDER: Final = "coordsvc"
 EVERYWHERE: Final = "0.0.0.0"
 LOOPBACK: Final = "127.0.0.1"
 _WHITELIST: Final = "4lw.commands.whitelist"
+_HTTP_IS_OPEN: Final = (
+    ". HTTP shows every node, whatever its ACL; admin.enableServer=false keeps it on loopback"
+)
 _FRAME_BYTES: Final = (64 * limits.KIB, limits.FRAME_BYTES_MAX - limits.KIB)
 _CLIENT_AUTH: Final = {"none": NONE, "want": OPTIONAL, "need": REQUIRED}
 _SNAPSHOT_ENTRIES: Final = (100, 10**9)
@@ -164,7 +167,7 @@ class _Reader:
             size = self._clamped("jute.maxbuffer", size, _FRAME_BYTES)
             options["zookeeper-frame-bytes-max"] = str(size)
         self._words()
-        if "admin.serverPort" in pairs and pairs.get("admin.enableServer", "").lower() != "false":
+        if "admin.serverPort" in pairs and self._has_admin_server():
             host = pairs.get("admin.serverAddress", EVERYWHERE)
             self._door(
                 "zookeeper-admin-address", host, self._number("admin.serverPort", ADMIN_PORT)
@@ -173,6 +176,17 @@ class _Reader:
             host = pairs.get("metricsProvider.httpHost", EVERYWHERE)
             port = self._number("metricsProvider.httpPort", METRICS_PORT)
             self._door("zookeeper-metrics-address", host, port)
+
+    def _has_admin_server(self) -> bool:
+        return self._pairs.get("admin.enableServer", "").lower() != "false"
+
+    def _http_host(self, client: Address) -> str:
+        """Return where HTTP listens: no wider than the file lets ZooKeeper's own."""
+        if not self._has_admin_server():
+            return LOOPBACK
+        admin = Address(self._pairs.get("admin.serverAddress", EVERYWHERE).strip("[]"), ADMIN_PORT)
+        narrows = admin.is_loopback or (client.is_everywhere and not admin.is_everywhere)
+        return admin.host if narrows else client.host
 
     def _words(self) -> None:
         """Which four-letter words are answered; an unknown one is no fault, as in ZooKeeper."""
@@ -313,7 +327,9 @@ class _Reader:
                 f"clientPort {port} is not that of this server's own line, {listed.port}"
             )
         if listed is not None:
-            return listed
+            if not listed.is_everywhere or "clientPortAddress" not in self._pairs:
+                return listed
+            port = listed.port
         if not port:
             self._result.faults.append("clientPort is not set")
             return None
@@ -355,7 +371,7 @@ class _Reader:
             "node": own.name,
             "client-address": str(client),
             "peer-address": str(peer),
-            "http-address": str(Address(client.host, _http_port(client.port))),
+            "http-address": str(Address(self._http_host(client), _http_port(client.port))),
             "members": ",".join(_member_text(each, ports[each.id]) for each in participants),
         }
         if own not in participants:  # nothing in the members says where it is reached
@@ -407,9 +423,10 @@ class _Reader:
         opened = [door for door in doors if not address_of(door).is_loopback]
         if opened:
             options["insecure"] = "true"
+            http = _HTTP_IS_OPEN if options["http-address"] in opened else ""
             self._result.warn(
                 f"{', '.join(opened)}: open to other machines without TLS, as this file asks; "
-                "anybody who reaches these ports controls the cluster"
+                f"anybody who reaches these ports controls the cluster{http}"
             )
 
 

@@ -5,6 +5,7 @@ from click.testing import CliRunner
 
 from coordsvc.cli.main import cli
 from coordsvc.server.options import OPTIONS
+from tests.certificates import authority, signed
 
 
 def run(*arguments, **environment):
@@ -56,6 +57,14 @@ def test_every_option_is_in_the_help():
     output = run("serve", "--help").output
     for option in OPTIONS:
         assert option.flag in output
+
+
+def test_the_check_tells_of_a_certificate_that_has_expired(tmp_path, monkeypatch):
+    pair = signed(tmp_path, authority(tmp_path), "a", "/CN=a")
+    tls = ["--http-tls", f"--tls-certificate-file={pair.certificate}", f"--tls-key-file={pair.key}"]
+    assert CliRunner().invoke(cli, ["config", "check", *tls]).stderr == ""
+    monkeypatch.setattr("coordsvc.server.certificates.end_of", lambda _: 0.0)
+    assert "has expired" in CliRunner().invoke(cli, ["config", "check", *tls]).stderr
 
 
 def test_a_certificate_that_cannot_be_used_is_found_by_the_check(tmp_path):

@@ -10,7 +10,7 @@ import pytest
 
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
-from coordsvc.server.certificates import DAY_S, SOON_S, Certificates, Renewed
+from coordsvc.server.certificates import DAY_S, SHARED_CA, SOON_S, Certificates, Renewed
 from coordsvc.server.config import resolve
 from tests.certificates import authority, signed
 from tests.unit.server.ends import Listening
@@ -72,6 +72,27 @@ async def test_what_cannot_be_used_is_told_once_and_the_old_stays_in_force(files
     assert made.current == "bb"
 
 
+async def test_files_are_tried_again_when_only_their_rights_have_changed(files):
+    made = Renewed(lambda: files[0].stat().st_mode & 0o777, files, SilentLogger())
+    before = files[0].stat().st_ctime_ns
+    while files[0].stat().st_ctime_ns == before:  # the clock of files is coarse
+        files[0].chmod(0o440)
+    for _ in range(2):
+        await made.look()
+    assert made.current == 0o440
+
+
+async def test_one_that_has_expired_does_not_take_the_place_of_one_that_has_not(files, monkeypatch):
+    made = renewed(files, log := Listening())
+    monkeypatch.setattr("coordsvc.server.certificates.end_of", lambda _: time.time() - 1)
+    for file in files:
+        file.write_text("bb")
+    for _ in range(2):
+        await made.look()
+    ((_, fields),) = log.warnings
+    assert (made.current, made.end_s, fields["reason"]) == ("a", inf, f"{files[0]}: has expired")
+
+
 async def test_a_link_to_another_folder_replaces_all_at_once(tmp_path):
     """As Kubernetes does it: times and sizes may be the same."""
     for name in "ab":
@@ -130,6 +151,30 @@ async def test_each_port_has_its_own(tmp_path):
         await members.look()
         await clients.look()
     assert members.current is not before
+
+
+@pytest.mark.parametrize("is_shared", [True, False])
+async def test_it_is_told_if_a_client_could_be_a_member(tmp_path, is_shared):
+    ca, other = authority(tmp_path), authority(tmp_path, "other")
+    pair = signed(tmp_path, ca, "a", "/CN=a")
+    signers = tmp_path / "signers.pem"
+    signers.write_bytes(other.certificate.read_bytes() + ca.certificate.read_bytes() * is_shared)
+    given = settings(
+        tls_client_address="127.0.0.1:1",
+        tls_certificate_file=pair.certificate,
+        tls_key_file=pair.key,
+        tls_client_ca_file=signers,
+        tls_client_certificates="required",
+        peer_tls="required",
+        peer_tls_certificate_file=pair.certificate,
+        peer_tls_key_file=pair.key,
+        peer_tls_ca_file=ca.certificate,
+    )
+    made = Certificates(given, log := Listening())
+    made.start()
+    await made.close()
+    doubts = [fields["reason"] for event, fields in log.warnings if "doubtful" in event]
+    assert doubts == [SHARED_CA] * is_shared
 
 
 def test_without_tls_there_are_none():

@@ -100,6 +100,7 @@ def test_members_show_certificates_to_one_another(files):
         ((("domainComponent", "org"),), "DC=org"),
         ((("commonName", 'a,b+"c"\\<>;'),), 'CN=a\\,b\\+\\"c\\"\\\\\\<\\>\\;'),
         ((("commonName", "#x"),), "CN=\\#x"),
+        ((("commonName", "a=b #1"),), "CN=a\\=b \\#1"),
         ((("commonName", " x "),), "CN=\\ x\\ "),
         ((("emailAddress", "a@b"),), "1.2.840.113549.1.9.1=#1603614062"),
         ((("2.5.4.99", "x"),), "2.5.4.99=x"),

@@ -43,6 +43,11 @@ def test_data_of_zookeeper_are_told_not_to_be_read(folder):
     assert "are not read" in read(written(folder, "clientPort=1\n")).warnings[-1]
 
 
+def test_a_file_may_be_in_latin_1_and_end_its_lines_as_on_windows(folder):
+    (folder / "zoo.cfg").write_bytes(b"# f\xfcr alle\r\ndataDir=/d\xfc\r\nclientPort=1\r\n")
+    assert read(folder / "zoo.cfg").options["data-dir"] == "/dü/coordsvc"
+
+
 def test_a_file_that_cannot_be_read_is_told(folder):
     with pytest.raises(SetupError, match="none: cannot be read: No such file"):
         read(folder / "none")

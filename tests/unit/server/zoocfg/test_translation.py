@@ -353,3 +353,30 @@ def test_any_file_is_either_at_fault_or_comes_to_options_that_can_be_read(pairs,
         for name, text in result.options.items():
             if name != "members" and not name.endswith("password-file"):
                 BY_NAME[name].kind.parse(text)
+
+
+@pytest.mark.parametrize(
+    ("lines", "http"),
+    [
+        ("", "0.0.0.0:8181"),
+        ("admin.enableServer=false", "127.0.0.1:8181"),
+        ("admin.serverAddress=10.0.0.1", "10.0.0.1:8181"),
+        ("admin.serverAddress=::1\nclientPortAddress=10.0.0.1", "[::1]:8181"),
+        ("admin.serverAddress=0.0.0.0\nclientPortAddress=127.0.0.1", "127.0.0.1:8181"),
+    ],
+)
+def test_http_is_open_no_wider_than_the_admin_server_would_be(lines, http):
+    made = translated(THREE + lines, my_id="1")
+    assert made.options["http-address"] == http
+    is_told = any("whatever its ACL" in warning for warning in made.warnings)
+    assert is_told == http.startswith(("0.", "10."))
+
+
+def test_the_address_for_clients_counts_also_where_the_line_of_the_server_has_the_port():
+    made = translated(CONTAINER + "clientPortAddress=127.0.0.1")
+    assert made.options["client-address"] == "127.0.0.1:2181"
+
+
+@pytest.mark.parametrize("key", ["client.portUnification", "ssl.quorum.hostnameVerification"])
+def test_what_is_asked_of_tls_and_not_done_is_told(key):
+    assert any(key in warning for warning in translated(f"{SAMPLE}{key}=true").warnings)
