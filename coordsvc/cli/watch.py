@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 import click
 
@@ -89,11 +92,31 @@ def _run(command: tuple[str, ...], change: Change) -> None:
         "COORDSVC_REVISION": str(change.revision),
     }
     try:
-        done = subprocess.run(  # noqa: S603 - running it is the purpose
-            command, env=environment, input=change.data or b"", check=False
+        child = subprocess.Popen(  # noqa: S603 - running it is the purpose
+            command, env=environment, stdin=subprocess.PIPE
         )
     except OSError as error:
         cannot = CannotRunError(error)
         raise Failure(f"{command[0]}: {cannot}", cannot.exit_code) from None
-    if done.returncode:
-        tell(f"coordctl: {command[0]} ended with exit code {done.returncode}")
+    with child, _ending_with(child):
+        child.communicate(change.data or b"")
+    if child.returncode:
+        tell(f"coordctl: {command[0]} ended with exit code {child.returncode}")
+
+
+@contextmanager
+def _ending_with(child: subprocess.Popen[bytes]) -> Iterator[None]:
+    """Leave no command running: pass SIGTERM on before it ends us, and kill it at Ctrl-C."""
+
+    def pass_on(number: int, _frame: object) -> None:
+        child.terminate()
+        signal.signal(number, before)
+        signal.raise_signal(number)
+
+    before = signal.getsignal(signal.SIGTERM)
+    signal.signal(signal.SIGTERM, pass_on)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)
+        child.kill()  # nothing, if it has ended

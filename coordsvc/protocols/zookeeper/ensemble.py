@@ -24,11 +24,12 @@ PARTICIPANT: Final = "participant"
 OBSERVER: Final = "observer"
 NUMBER_MAX: Final = 2**31 - 1
 _AT_END: Final = re.compile(r".*?([0-9]{1,9})")
+_HOST: Final = r"\[[\w:.%]{2,63}\]|[\w-]{1,63}(?:\.[\w-]{1,63}){0,126}\.?"
 _SERVER: Final = re.compile(
     r"server\.(?P<number>[0-9]{1,9})="
-    r"(?P<host>\[[^\]]+\]|[^:;\s]+):(?P<quorum>[0-9]{1,5}):(?P<election>[0-9]{1,5})"
+    rf"(?P<host>{_HOST}):(?P<quorum>[0-9]{{1,5}}):(?P<election>[0-9]{{1,5}})"
     r"(?::(?P<role>[a-z]+))?"
-    r"(?:;(?:(?P<client_host>\[[^\]]+\]|[^:;\s]+):)?(?P<client_port>[0-9]{1,5}))?"
+    rf"(?:;(?:(?P<client_host>{_HOST}):)?(?P<client_port>[0-9]{{1,5}}))?"
 )
 _EVERYWHERE: Final = frozenset({"0.0.0.0", "[::]"})
 HTTP_PORT_ABOVE: Final = 6_000

@@ -1,4 +1,5 @@
 import json
+import signal
 import socket
 import sys
 
@@ -99,3 +100,13 @@ def test_a_server_that_never_answers_is_not_watched_in_silence(ctl):
         place = f"127.0.0.1:{mute.getsockname()[1]}"
         result = ctl("watch", "/a", "--timeout", "0.3", "--endpoints", place)
     assert result.exit_code == UNREACHABLE
+
+
+def test_sigterm_is_passed_on_to_a_command_that_is_running(ctl):
+    ours = []
+    before = signal.signal(signal.SIGTERM, lambda number, _: ours.append(number))
+    try:
+        told = ctl("watch", "/a", "-1", "--", "sh", "-c", "read -r _; kill $PPID; exec sleep 9")
+    finally:
+        signal.signal(signal.SIGTERM, before)
+    assert (ours, "sh ended with exit code -15" in told.stderr) == ([signal.SIGTERM], True)

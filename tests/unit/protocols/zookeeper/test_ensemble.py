@@ -91,7 +91,8 @@ def test_lines_of_servers_are_read(text, line):
 @pytest.mark.parametrize(
     "text",
     ["", "server.x=h:1:2", "server.5=h", "server.5=h:1", "server.0=h:1:2", "server.5=h:1:99999",
-     "server.5=h:1:2:king", "server.5=h:1:2;", "server.5=h:1:2;h:0", "5=h:1:2", "server.5=:1:2"],
+     "server.5=h:1:2:king", "server.5=h:1:2;", "server.5=h:1:2;h:0", "5=h:1:2", "server.5=:1:2",
+     "server.5=db..example:1:2", "server.5=h:1:2;db[4].example:3", "server.5=a,b:1:2"],
 )  # fmt: skip
 def test_what_is_no_line_of_a_server_is_refused(text):
     with pytest.raises(BadConfigError):
