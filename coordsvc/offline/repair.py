@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import Enum
@@ -126,7 +128,17 @@ def mend(folder: DataFolder, report: FolderReport, plan: Plan, *, now: datetime)
     state = encode_hard_state(HardState(_term_of(report) + TERM_BUMP, None))
     repair.cut(folder.log, kept, plan.segment, plan.offset, salt=salt, state=state)
     WriteAheadLog.open(folder.log, salt=salt).close()
+    _give_to_owner(folder)
     return place
+
+
+def _give_to_owner(folder: DataFolder) -> None:
+    """After `sudo`, let the node's own user have the files that were made anew."""
+    if os.geteuid() == 0:
+        owner = folder.path.stat()
+        for name in folder.log.names():
+            with suppress(PermissionError):  # a container's root may not
+                os.lchown(folder.log.place_of(name), owner.st_uid, owner.st_gid)
 
 
 def _term_of(report: FolderReport) -> Term:

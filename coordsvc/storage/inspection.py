@@ -72,6 +72,8 @@ def examine_log(files: Files, *, salt: int, first: int = 0) -> LogReport:
         if at and number != live[at - 1][0] + 1:
             place = files.place_of(segment.name_of(live[at - 1][0] + 1))
             report.damage.append(Damaged(place, 0, "this segment of the log is missing"))
+        if isinstance(it, Damaged):
+            _take_behind(report, _records_without_header(files, number, salt))
         joins = at + 1 < len(live) and live[at + 1][0] == number + 1
         follower = live[at + 1][1] if joins else None
         _examine(report, number, it, follower, is_first=at == 0, is_last=at + 1 == len(live))
@@ -90,6 +92,14 @@ def _read(files: Files, number: int, salt: int) -> Found | Damaged:
         return damage
     except SetupError as error:
         return Damaged(files.place_of(segment.name_of(number)), 0, str(error))
+
+
+def _records_without_header(files: Files, number: int, salt: int) -> list[Record]:
+    """Return what can be read all the same: the highest term may be among it."""
+    file = files.open(segment.name_of(number))
+    buffer = file.read_at(0, file.size())
+    file.close()
+    return list(framing.records_behind(buffer, 0, seed=framing.seed_of(salt=salt, segment=number)))
 
 
 def _examine(

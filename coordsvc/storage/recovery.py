@@ -86,6 +86,7 @@ def _live_numbers(files: Files, salt: int) -> Sequence[int]:
             break
     for number in numbers[:start]:
         files.remove(segment.name_of(number))
+        files.sync_names()  # or it could come back when the segment that voids it is gone
     live = numbers[start:]
     for before, number in pairwise(live):
         if number != before + 1:
@@ -144,7 +145,7 @@ def _seal(found: Found, records: list[Record], scanned: int, *, end: int) -> Sea
         what = f"a record fails its checksum; the segment was synced up to byte {end}"
         raise segment.damaged(found.place, min(scanned, end), what)
     if not segment.is_sealed(found.buffer, seed=found.seed, end=end):
-        segment.seal(found.file, seed=found.seed, end=end, successor=found.header.number + 1)
+        segment.seal(found.file, seed=found.seed, end=end)
     found.file.close()
     return Sealed(found.header.number, _highest(records), len(found.buffer))
 

@@ -10,6 +10,8 @@ from typing import Final
 
 from coordsvc.storage import framing, recovery, segment
 from coordsvc.storage.files import Files
+from coordsvc.storage.spare import NAME as SPARE_NAME
+from coordsvc.storage.spare import Spare
 from coordsvc.storage.wal import WriteAheadLog
 
 _COPY_BYTES: Final = 1 << 20
@@ -40,16 +42,14 @@ def cut(files: Files, kept: Files, number: int, offset: int, *, salt: int, state
         number -= 1
         offset = _end_of(files, number, salt)
     if offset:
-        offset = _put_state(files, number, offset, salt, state)
+        _end_with(files, number, offset, salt, state)
     else:
         last = segment.number_of(names[-1]) or 0
         WriteAheadLog.begin_anew(files, salt=salt, number=last + 1, state=state)
-    for name in reversed(names):
+    for name in names:  # oldest first: the hole tells that this is not finished
         if segment.number_of(name) != number:
             files.remove(name)
             files.sync_names()
-    if offset:
-        _clear_behind(files, number, offset, salt)
 
 
 def drop_before(files: Files, kept: Files, number: int) -> None:
@@ -76,31 +76,19 @@ def _end_of(files: Files, number: int, salt: int) -> int:
     return segment.scan(found.buffer, seed=found.seed)[1]
 
 
-def _put_state(files: Files, number: int, offset: int, salt: int, state: bytes) -> int:
-    """Write a hard state over what stands at `offset`, durably; return where it ends.
+def _end_with(files: Files, number: int, offset: int, salt: int, state: bytes) -> None:
+    """Replace a segment by one that has a hard state at `offset`, and nothing behind it.
 
-    First a gap and a mark go behind its place. So the state cannot join what stands there to the
-    log again, with older states in it; and the log is damaged until that has been cleared.
+    At one stroke: half of a write in place could destroy what shows the damage, or the last term.
     """
-    seed = framing.seed_of(salt=salt, segment=number)
-    end = offset + framing.record_bytes(len(state))
-    at = end + framing.ALIGNMENT
-    mark = framing.header_of(framing.MARK, (0, 0), b"", seed=seed, offset=at, synced=at)
-    head = framing.header_of(framing.STATE, (0, 0), state, seed=seed, offset=offset, synced=offset)
-    file = files.open(segment.name_of(number))
-    file.write_at(end, bytes(framing.ALIGNMENT) + mark)
-    file.sync()
-    file.write_at(offset, head + state + framing.padding_of(len(state)))
-    file.sync()
-    file.close()
-    return end
-
-
-def _clear_behind(files: Files, number: int, offset: int, salt: int) -> None:
-    """Fill a segment with zeros from `offset` on, and to its whole size if it was cut short."""
     found = recovery.read_segment(files, number, salt)
-    file, size = found.file, max(len(found.buffer), found.header.size)
-    for at in range(offset, size, _COPY_BYTES):
-        file.write_at(at, bytes(min(_COPY_BYTES, size - at)))
-    file.sync()
+    found.file.close()
+    needed = offset + framing.record_bytes(len(state)) + segment.SEAL_BYTES
+    file = Spare(files).take(max(found.header.size, len(found.buffer), needed))
+    file.write_at(0, found.buffer[:offset])
+    draft = segment.Active(file, salt=salt, number=number, end=offset, last_index=0)
+    draft.push(framing.STATE, (0, 0), state)
+    draft.write_and_sync()
     file.close()
+    files.rename(SPARE_NAME, found.name)
+    files.sync_names()

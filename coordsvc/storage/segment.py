@@ -14,8 +14,8 @@ The header takes the first 64 bytes. Numbers are little-endian::
     48  12 zero
     60  4  checksum of the 60 bytes before
 
-When a segment has a successor it gets a seal, a little behind its last record: a mark that names
-the successor. So a folder from which the newest segment was removed does not look whole.
+When a segment has a successor it gets a seal, a mark a little behind its last record. So a folder
+from which the newest segment was removed does not look whole.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _CHECK: Final = struct.Struct("<I")
 _SUFFIX: Final = ".log"
 _DIGITS: Final = 16
 _ZEROS: Final = bytes(4096)
-_SEAL_GAP: Final = 128  # a repair puts a hard state here, and only then takes the seal away
+_SEAL_GAP: Final = framing.ALIGNMENT  # a scan ends there, and no other record can begin so near
 SEAL_BYTES: Final = _SEAL_GAP + framing.HEADER_BYTES
 """So much at the end of a segment takes no records."""
 
@@ -143,15 +143,15 @@ def bytes_behind(buffer: bytes, offset: int) -> int:
     return len(buffer[offset:end].rstrip(b"\0"))
 
 
-def seal(file: File, *, seed: int, end: int, successor: int) -> None:
-    """Note, durably, that the log goes on in segment `successor`, whose name must be durable.
+def seal(file: File, *, seed: int, end: int) -> None:
+    """Note, durably, that the log goes on in the next segment, whose name must be durable.
 
     `end` is where the records end. Nothing is noted where an older program has left no room for
     it, or a full disk that copies on write has none: the log itself does not depend on it.
     """
     if end + SEAL_BYTES <= file.size():
         at = end + _SEAL_GAP
-        mark = framing.header_of(framing.MARK, (successor, 0), b"", seed=seed, offset=at, synced=at)
+        mark = framing.header_of(framing.MARK, (0, 0), b"", seed=seed, offset=at, synced=at)
         with suppress(DiskFull):
             file.write_at(at, mark)
             file.sync()
@@ -159,8 +159,7 @@ def seal(file: File, *, seed: int, end: int, successor: int) -> None:
 
 def is_sealed(buffer: bytes, *, seed: int, end: int) -> bool:
     """Tell whether a segment was sealed when its records ended at `end`."""
-    mark = framing.read_record(buffer, end + _SEAL_GAP, seed=seed)
-    return mark is not None and mark.kind == framing.MARK and mark.first_index != 0
+    return framing.read_record(buffer, end + _SEAL_GAP, seed=seed) is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,5 +253,5 @@ class Active:
     def seal(self) -> Sealed:
         """Note that the next segment has taken over; return what is remembered of this one."""
         assert not self._pending
-        seal(self._file, seed=self._seed, end=self.end, successor=self.number + 1)
+        seal(self._file, seed=self._seed, end=self.end)
         return Sealed(self.number, self.last_index, self.size)

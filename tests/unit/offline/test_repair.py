@@ -170,3 +170,14 @@ def test_the_log_of_one_that_would_decide_alone_is_not_cut(folder, voters, began
     plan = plan_of(folder, report)
     assert plan.action is (Action.CUT if is_cut else Action.NOTHING)
     assert ("force-new-cluster" in plan.says) != is_cut
+
+
+def test_after_sudo_what_a_cut_has_made_belongs_to_the_owner_of_the_folder(folder, monkeypatch):
+    given = {}
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setattr("os.lchown", lambda place, user, _group: given.update({place: user}))
+    last = segments(folder)[-1]
+    spoil(last, 170)
+    report = inspect_folder(folder)
+    mend(folder, report, repair.Plan(Action.CUT, 3, report.log.damage[0].offset, ""), now=NOW)
+    assert given[str(last)] == folder.path.stat().st_uid

@@ -70,6 +70,16 @@ def test_what_was_before_a_reset_is_removed_and_not_even_looked_at():
     assert files.names() == [segment.name_of(3)]
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_what_was_before_a_reset_does_not_come_back(seed):
+    files = SimFiles(random.Random(seed))
+    put(files, 1, entry(1))
+    put(files, 2, first_index=101, resets=True)
+    recover(files, salt=7)
+    files.crash()
+    assert files.names() == [segment.name_of(2)]
+
+
 def test_a_hole_before_a_reset_is_only_the_rest_of_its_removal():
     files = disk()
     put(files, 1, entry(1))

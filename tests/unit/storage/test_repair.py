@@ -169,3 +169,39 @@ def test_the_new_state_does_not_fill_the_place_of_an_old_one_and_join_what_is_be
         files.crash()
     files.stop_at = None
     assert examine(files).damage or examine(files).log.state == b"new state"
+
+
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("step", range(1, 8))
+def test_a_crash_in_a_cut_does_not_take_away_the_only_sign_of_damage(seed, step):
+    """That is the mark of the clean stop, here across the end of a sector."""
+    files = SimFiles(random.Random(seed))
+    wal = WriteAheadLog.open(files, salt=SALT, first_segment_bytes=SEGMENT)
+    wal.append(1, 1, bytes(336))
+    wal.save_state(b"voted")
+    wal.close()
+    spoil(files, segment.name_of(1), 481)
+    files.stop_at = files.steps + step
+    try:
+        cut(files, SimFiles(random.Random(3)), 440, 1)
+    except PowerLoss:
+        files.crash()
+    files.stop_at = None
+    assert examine(files).damage or examine(files).log.state == b"new state"
+
+
+def test_a_full_segment_that_was_repaired_is_sealed_again():
+    files = log_of()
+    for _ in range(2):
+        files.remove(segment.name_of(3))
+        (damage,) = examine(files).damage
+        cut(files, SimFiles(random.Random(2)), damage.offset)
+        wal = WriteAheadLog.open(files, salt=SALT, segment_bytes=SEGMENT)
+        wal.append(wal.last_index + 1, wal.last_index + 1, bytes(100))
+        wal.close()
+
+
+def test_the_states_in_a_segment_with_a_bad_header_are_seen():
+    files = log_of()
+    spoil(files, segment.name_of(3), 3)
+    assert (examine(files).states_behind, examine(files).last_index_behind) == ([b"state"], 30)

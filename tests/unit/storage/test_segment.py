@@ -117,7 +117,6 @@ def test_a_seal_stands_behind_the_end_and_is_no_record_of_the_log():
 
 def test_the_mark_of_a_clean_stop_is_no_seal():
     log, files = active()
-    log.push(framing.ENTRIES, (1, 1), bytes(segment.SEAL_BYTES - 2 * framing.HEADER_BYTES))
     log.close(vouch=True)
     seed = framing.seed_of(salt=7, segment=3)
     assert not segment.is_sealed(files.content_of("x"), seed=seed, end=64)
