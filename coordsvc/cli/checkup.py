@@ -127,6 +127,13 @@ class Patient:
 
 def _leader(patient: Patient) -> Finding:
     cluster = patient.cluster
+    leads = any(reading.numbers.get("raft_has_leader") for reading in patient.readings)
+    if not patient.has_leader and leads and cluster.get("leader"):
+        return Finding(
+            FAULT,
+            f"{cluster['leader']} is said to lead, but its HTTP port cannot be asked",
+            "Run this on its machine, or say with --http-endpoints where it answers.",
+        )
     if not patient.has_leader:
         return Finding(
             FAULT,

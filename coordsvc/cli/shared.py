@@ -5,6 +5,7 @@ The options may stand before or after the name of the command; the later one cou
 
 from __future__ import annotations
 
+import io
 import math
 import sys
 from collections.abc import Iterator
@@ -292,7 +293,8 @@ def run(cli: click.Group) -> NoReturn:
     try:
         code: object = cli.main(prog_name="coordctl", standalone_mode=False)
     except click.ClickException as error:
-        error.show()
+        error.show(told := io.StringIO())
+        tell(told.getvalue().removesuffix("\n"))
         sys.exit(error.exit_code)
     except (click.Abort, KeyboardInterrupt):
         sys.exit(exits.INTERRUPTED)

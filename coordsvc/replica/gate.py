@@ -10,6 +10,7 @@ this replica that is behind.
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from typing import Final
 
 from coordsvc.base.ids import Millis, NodeId, Term
 from coordsvc.base.ports import Logger
@@ -18,6 +19,11 @@ from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
+
+_STRANGERS: Final = (
+    "are of two clusters with the same name. If one was removed, or is to be added: stop it, move"
+    " its folder away, and start it with --join"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,12 +89,15 @@ class Gate:
         if self._brings_a_foreign_folder(greeting):
             return Dismissal(
                 index,
-                f"{info.name} was added with the data folder of another cluster of the same name:"
-                " stop it, move that folder away, and start it with --join",
+                f"{info.name} was added with the data folder of another cluster of the same name,"
+                " or of this one long ago: stop it, move that away, and start it with --join",
             )
         knows_better = theirs.index != index and theirs.supersedes(self._knowledge())
         if knows_better or not members_of(self._raft.membership):
             return None
+        if self._is_member_elsewhere(greeting) and not self._takes_our_place(greeting, known):
+            # By no index, so that it is not heeded: our folder may be the one that is misplaced.
+            return Dismissal(0, f"{info.name} and {self._own.name} {_STRANGERS}")
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
@@ -121,14 +130,27 @@ class Gate:
         Only of one that was added. Anybody else may be what is left of the true cluster, and we
         nodes that were emptied.
         """
-        info, theirs, ours = greeting.info, greeting.knowledge.folders, self._knowledge().folders
+        membership, name = self._raft.membership, greeting.info.name
+        is_new = name in membership.learners and not membership.info_of(name).identity
+        return is_new and self._is_member_elsewhere(greeting)
+
+    def _is_member_elsewhere(self, greeting: Greeting) -> bool:
+        """Tell whether each of us has a membership that notes it, and no folder is in both."""
+        theirs, ours = greeting.knowledge.folders, self._knowledge().folders
         return (
-            info.name in self._raft.membership.learners
-            and not self._raft.membership.info_of(info.name).identity
-            and info.identity in theirs
+            greeting.info.identity in theirs
             and self._own.identity in ours
             and not any(folder in ours for folder in theirs)
         )
+
+    def _takes_our_place(self, greeting: Greeting, known: Membership | None) -> bool:
+        """Tell whether another cluster counts on us, or is where a member of ours should be.
+
+        Then it was formed by empty nodes that were meant for this one, and has to be stopped.
+        """
+        info = greeting.info
+        is_there = known is not None and known.info_of(info.name).peer == info.peer
+        return is_there or self._own.name in greeting.unmet
 
     def _membership_of(self, name: NodeId) -> Membership | None:
         """Return the membership to judge by: one that is left out may be needed until it is so."""

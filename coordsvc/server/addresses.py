@@ -72,7 +72,8 @@ def _number_of(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | Non
         return None
 
 
-def _is_host(host: str) -> bool:
+def is_host(host: str) -> bool:
+    """Tell whether this is the name or the number of a host."""
     if len(host) > HOST_CHARACTERS_MAX:
         return False
     return _number_of(host) is not None or _HOST_NAME.fullmatch(host) is not None
@@ -144,7 +145,7 @@ def member_of(text: str) -> Member:
     for address in (member.peer, member.client, member.http):
         if address.port == 0 or address.is_everywhere:
             raise ValueError(f"nobody can connect to {address}")
-        if not _is_host(address.host):
+        if not is_host(address.host):
             raise ValueError(f"{address.host!r} is neither the name nor the number of a host")
     return member
 

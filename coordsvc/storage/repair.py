@@ -83,6 +83,8 @@ def _end_with(files: Files, number: int, offset: int, salt: int, state: bytes) -
     """
     found = recovery.read_segment(files, number, salt)
     found.file.close()
+    # It can lie within the state of a repair that was interrupted.
+    _, offset = segment.scan(found.buffer[:offset], seed=found.seed)
     needed = offset + framing.record_bytes(len(state)) + segment.SEAL_BYTES
     file = Spare(files).take(max(found.header.size, len(found.buffer), needed))
     file.write_at(0, found.buffer[:offset])

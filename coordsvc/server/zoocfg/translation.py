@@ -10,7 +10,7 @@ from typing import Final
 from coordsvc.base import limits
 from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX
 from coordsvc.protocols.zookeeper.operators.words import WORDS
-from coordsvc.server.addresses import HTTP_PORT, PORT_MAX, Address, address_of
+from coordsvc.server.addresses import HTTP_PORT, PORT_MAX, Address, address_of, is_host
 from coordsvc.server.tls import NONE, OPTIONAL, REQUIRED
 from coordsvc.server.zoocfg.keys import Fate, key_of
 from coordsvc.server.zoocfg.servers import (
@@ -182,11 +182,13 @@ class _Reader:
 
     def _http_host(self, client: Address) -> str:
         """Return where HTTP listens: no wider than the file lets ZooKeeper's own."""
-        if not self._has_admin_server():
+        host = (self._pairs.get("admin.serverAddress") or EVERYWHERE).strip("[]")
+        if not self._has_admin_server() or not is_host(host):
             return LOOPBACK
-        admin = Address(self._pairs.get("admin.serverAddress", EVERYWHERE).strip("[]"), ADMIN_PORT)
-        narrows = admin.is_loopback or (client.is_everywhere and not admin.is_everywhere)
-        return admin.host if narrows else client.host
+        admin = Address(host, ADMIN_PORT)
+        if admin.is_everywhere or host == client.host:
+            return client.host
+        return host if admin.is_loopback or client.is_everywhere else LOOPBACK
 
     def _words(self) -> None:
         """Which four-letter words are answered; an unknown one is no fault, as in ZooKeeper."""
@@ -327,7 +329,7 @@ class _Reader:
                 f"clientPort {port} is not that of this server's own line, {listed.port}"
             )
         if listed is not None:
-            if not listed.is_everywhere or "clientPortAddress" not in self._pairs:
+            if not listed.is_everywhere or not self._pairs.get("clientPortAddress"):
                 return listed
             port = listed.port
         if not port:

@@ -1,5 +1,7 @@
 import time
 
+import pytest
+
 from coordsvc.cli.checkup import FAULT, OK, WARNING, Patient, examine, read
 
 METRICS = """\
@@ -145,3 +147,9 @@ def test_a_certificate_that_expires_is_told_in_time():
         )
         assert (told.state, "n2" in told.text) == (state, True)
         assert time.strftime("%Y-%m-%d", time.gmtime(end_s)) in told.text
+
+
+@pytest.mark.parametrize(("known", "said"), [(1, "n1 is said to lead"), (0, "nothing is written")])
+def test_a_leader_whose_http_is_closed_is_not_told_as_none(known, said):
+    readings = [reading("n2", coordsvc_raft_has_leader=known)]
+    assert said in dict(examine(patient(view="local", readings=readings)))["leader"].text

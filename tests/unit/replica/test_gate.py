@@ -82,6 +82,28 @@ def test_a_newcomer_with_the_folder_of_another_cluster_is_not_let_in_whatever_it
     assert refusal(8, 9) is None, "it is learning the beginning of our log"
 
 
+@pytest.mark.parametrize(
+    ("name", "peer", "is_stopped"), [("b", "", True), ("b", "far:1", False), ("x", "", False)]
+)
+def test_a_working_cluster_is_stopped_only_where_it_stands_in_the_place_of_ours(
+    name, peer, is_stopped
+):
+    """Else it is our folder that was brought to it, on a machine that is to be added."""
+    own = MemberInfo(name, 8, peer)
+    raft = Raft(Membership((name,), infos=(own,)), 5)
+    theirs = Gate(own, raft, SilentLogger())
+    theirs.dismissed("a", gate_of()[0].refusal_of(theirs.greeting()))
+    assert raft.passive == is_stopped
+
+
+def test_empty_nodes_that_have_formed_a_cluster_with_us_in_it_are_stopped():
+    own = MemberInfo("x", 8, "far:1")
+    raft = Raft(Membership(("a", "x", "y"), infos=(own, MemberInfo("y", 9))), 5)
+    theirs = Gate(own, raft, SilentLogger())
+    theirs.dismissed("a", gate_of()[0].refusal_of(theirs.greeting()))
+    assert raft.passive
+
+
 def test_what_is_left_of_the_true_cluster_is_heard_by_nodes_that_were_emptied():
     for name in "cd":
         greeting = Greeting(MemberInfo(name, 4), Knowledge(11, folders=(4, 8, 9)))

@@ -205,3 +205,9 @@ def test_the_states_in_a_segment_with_a_bad_header_are_seen():
     files = log_of()
     spoil(files, segment.name_of(3), 3)
     assert (examine(files).states_behind, examine(files).last_index_behind) == ([b"state"], 30)
+
+
+def test_a_cut_within_a_record_ends_the_log_before_that():
+    files = log_of()
+    cut(files, SimFiles(random.Random(2)), examine(files).segments[1].used_bytes - 8)
+    assert (examine(files).damage, examine(files).log.state) == ([], b"new state")

@@ -361,6 +361,9 @@ def test_any_file_is_either_at_fault_or_comes_to_options_that_can_be_read(pairs,
         ("", "0.0.0.0:8181"),
         ("admin.enableServer=false", "127.0.0.1:8181"),
         ("admin.serverAddress=10.0.0.1", "10.0.0.1:8181"),
+        ("admin.serverAddress=", "0.0.0.0:8181"),
+        ("admin.serverAddress=10.0.0.1 # of the managers", "127.0.0.1:8181"),
+        ("admin.serverAddress=192.168.9.1\nclientPortAddress=10.0.0.1", "127.0.0.1:8181"),
         ("admin.serverAddress=::1\nclientPortAddress=10.0.0.1", "[::1]:8181"),
         ("admin.serverAddress=0.0.0.0\nclientPortAddress=127.0.0.1", "127.0.0.1:8181"),
     ],
@@ -375,6 +378,7 @@ def test_http_is_open_no_wider_than_the_admin_server_would_be(lines, http):
 def test_the_address_for_clients_counts_also_where_the_line_of_the_server_has_the_port():
     made = translated(CONTAINER + "clientPortAddress=127.0.0.1")
     assert made.options["client-address"] == "127.0.0.1:2181"
+    assert translated(CONTAINER + "clientPortAddress=").options["client-address"] == "0.0.0.0:2181"
 
 
 @pytest.mark.parametrize("key", ["client.portUnification", "ssl.quorum.hostnameVerification"])
