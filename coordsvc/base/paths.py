@@ -15,6 +15,7 @@ _FORBIDDEN: Final = re.compile(
     r"[\x00-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]"
 )
 _BAD_PART: Final = re.compile(r"//|/\.{1,2}(?:/|$)|/$")
+_NUMBERED: Final = re.compile(r".*\d{10}")
 
 
 def fault_of(path: str) -> str:
@@ -65,3 +66,8 @@ def join(parent: str, name: str) -> str:
 def is_within(path: str, top: str) -> bool:
     """Tell whether `path` is `top` or lies below it."""
     return top in (ROOT, path) or path.startswith(top + "/")
+
+
+def looks_sequential(path: str) -> bool:
+    """Tell whether it ends in ten digits, as the path of a sequential node does."""
+    return _NUMBERED.fullmatch(path) is not None

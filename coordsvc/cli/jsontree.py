@@ -6,7 +6,6 @@ A line is a node, its parents before it: {"path": "/cfg/db", "value": "...", "en
 from __future__ import annotations
 
 import json
-import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Sequence
 from typing import BinaryIO, Final, NamedTuple, cast
@@ -28,7 +27,6 @@ SPECIAL: Final = "/zookeeper"
 """What is below it belongs to the service itself."""
 AT_ONCE: Final = limits.OUTBOX_BYTES_MAX // limits.DATA_BYTES_MAX
 """So many nodes are read at once: a server has room for their answers, however large they are."""
-_NUMBERED: Final = re.compile(r".*\d{10}")
 
 
 @click.command(params=parameters())
@@ -152,7 +150,7 @@ def import_json(file: BinaryIO, *, dry_run: bool) -> None:
 
 
 def _warn_of_numbers(nodes: Iterable[_Node]) -> None:
-    if numbered := next((node.path for node in nodes if _NUMBERED.fullmatch(node.path)), ""):
+    if numbered := next((node.path for node in nodes if paths.looks_sequential(node.path)), ""):
         tell(
             f"coordctl: warning: {output.printable(numbered)} looks sequential, but counters are"
             " not imported: later sequential creates beside it may sort before it, or be refused."

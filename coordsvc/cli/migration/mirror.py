@@ -8,11 +8,11 @@ when to look: that an event is missed costs time, never a change.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Sequence
 from heapq import nsmallest
 from typing import Final, NamedTuple
 
+from coordsvc.base.paths import looks_sequential
 from coordsvc.cli.migration import report as kinds
 from coordsvc.cli.migration.nodes import (
     Asks,
@@ -38,7 +38,6 @@ BATCH: Final = 64
 QUOTA_ROOT: Final = "/zookeeper/quota"
 LIMITS: Final = "zookeeper_limits"
 SPECIAL: Final = "/zookeeper"
-_NUMBERED: Final = re.compile(r".*\d{10}")
 
 
 class Seen(NamedTuple):
@@ -313,7 +312,7 @@ class Mirror:
     def carry_sequences(self) -> None:
         """Raise the sequence numbers of parents whose children carry numbers in their names."""
         for path, seen in sorted(self._seen.items()):
-            numbered = any(_NUMBERED.fullmatch(c) for c in seen.children if c in self._seen)
+            numbered = any(looks_sequential(c) for c in seen.children if c in self._seen)
             if not numbered:
                 continue
             if seen.creates > self._sequences_max:
