@@ -18,10 +18,11 @@ from types import ModuleType
 from typing import Final
 
 from coordsvc.cli.localcluster import HOST, RUNNING, LocalNode, NodePlan
+from coordsvc.protocols.zookeeper.operators.facts import VERSION
 from tests import certificates
 from tests.integration.cluster import Cluster
 
-os.environ["ZOOKEEPER_VERSION"] = "3.8.0"  # kazoo reads it when it is imported
+os.environ["ZOOKEEPER_VERSION"] = VERSION.partition("-")[0]  # kazoo reads it when it is imported
 for _name in ("OpenSSL", "jks", "objgraph"):  # the first two make ZooKeeper's certificates
     sys.modules[_name] = ModuleType(_name)
 vars(sys.modules["objgraph"])["count"] = lambda name: sum(
