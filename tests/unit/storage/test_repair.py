@@ -211,3 +211,27 @@ def test_a_cut_within_a_record_ends_the_log_before_that():
     files = log_of()
     cut(files, SimFiles(random.Random(2)), examine(files).segments[1].used_bytes - 8)
     assert (examine(files).damage, examine(files).log.state) == ([], b"new state")
+
+
+@pytest.mark.parametrize("step", range(1, 16))
+def test_what_a_cut_has_yet_to_remove_does_not_pass_for_the_end_of_the_log(step):
+    """The new state joins the next segment, which an older program has left without a seal."""
+    files = SimFiles(random.Random(step))
+    wal = WriteAheadLog.open(files, salt=SALT, segment_bytes=SEGMENT, first_segment_bytes=SEGMENT)
+    wal.append(1, 1, bytes(800))
+    wal.save_state(b"old state")
+    for index in (2, 3):
+        wal.append(index, index, bytes(800))
+    wal.close()
+    first, second, _ = examine(files).segments
+    spoil(files, second.name, second.used_bytes + 8)
+    spoil(files, first.name, first.used_bytes - 16)
+    (damage,) = examine(files).damage
+    files.stop_at = files.steps + step
+    try:
+        cut(files, SimFiles(random.Random(3)), damage.offset, 1)
+    except PowerLoss:
+        files.restart()
+    files.stop_at = None
+    after = examine(files)
+    assert after.damage or after.log.last_index == 3 or after.log.state == b"new state"
