@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Chance, Logger
@@ -36,6 +37,9 @@ from coordsvc.raft.ready import Proposed, Ready
 
 __all__ = ["PeerView", "RaftNode", "RaftSettings", "RecoveredRaft", "Refusal", "Role"]
 
+UP_MS: Final = 3_000
+"""A member heard from within this time counts as up."""
+
 _FROM_LEADER = (AppendRequest, Heartbeat, SnapshotOffer)
 
 
@@ -48,6 +52,13 @@ class PeerView:
     next: Index
     in_flight: int
     heard_ms: Millis
+    has_answered: bool = True
+
+    def is_up(self, now: Millis) -> bool | None:
+        """Tell whether it has answered lately; None while its first answer may still come."""
+        if now - self.heard_ms >= UP_MS:
+            return False
+        return True if self.has_answered else None
 
 
 class RaftNode:
@@ -203,7 +214,9 @@ class RaftNode:
     def peers(self) -> dict[NodeId, PeerView]:
         """Return what this leader knows of each follower; nothing if it does not lead."""
         return {
-            peer: PeerView(p.flow.value, p.match, p.next, len(p.window), p.heard_ms)
+            peer: PeerView(
+                p.flow.value, p.match, p.next, len(p.window), p.heard_ms, p.has_answered()
+            )
             for peer, p in self._leader.followers.items()
         }
 

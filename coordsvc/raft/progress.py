@@ -45,6 +45,7 @@ class Progress:
         "prompt_until_ms",
         "round",
         "sent_ms",
+        "since_ms",
         "window",
     )
 
@@ -58,8 +59,10 @@ class Progress:
         """PROBE: an append is on its way, or the link is down."""
         self.nudged = False
         """REPLICATE: no answer for long; ask with an empty append whether entries were lost."""
+        self.since_ms: Millis = now
+        """Since when the leader counts on it."""
         self.heard_ms: Millis = now
-        """When it last answered."""
+        """When it last answered; at first `since_ms`, so that it has time to."""
         self.part_ms: Millis = now
         """When a part of a message came from it: no answer, but it is there."""
         self.sent_ms: Millis = now
@@ -73,6 +76,10 @@ class Progress:
         self.window: deque[tuple[Index, int]] = deque()
         """REPLICATE: (last index, bytes) of each append on its way, oldest first."""
         self.in_flight_bytes = 0
+
+    def has_answered(self) -> bool:
+        """Tell whether this leader has ever heard from it."""
+        return self.match > 0 or self.heard_ms > self.since_ms
 
     def probe(self) -> None:
         """Find out again where the logs agree, from the last place known.

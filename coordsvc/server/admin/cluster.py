@@ -22,8 +22,6 @@ from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server
 from coordsvc.state import versions
 
-UP_MS: Final = 3_000
-"""A member heard from within this time counts as up."""
 HAND_OVER_S: Final = 5.0
 POLL_S: Final = 0.01
 
@@ -184,7 +182,7 @@ def _role(each: MemberView, leader: NodeId | None) -> str:
 
 
 def _is_up(view: PeerView | None) -> bool | None:
-    return None if view is None else monotonic_ms() - view.heard_ms < UP_MS
+    return None if view is None else view.is_up(monotonic_ms())
 
 
 def _progress(view: PeerView, now: int) -> Json:

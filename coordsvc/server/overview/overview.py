@@ -36,8 +36,6 @@ from coordsvc.server.driver import monotonic_ms, wall_ms
 from coordsvc.server.overview.datasize import DataSize
 from coordsvc.server.server import Server
 
-UP_MS: Final = 3_000
-"""A member heard from within this time counts as up."""
 NOT_MEASURED: Final = (-1, -1, -1)
 TICKS_PER_TIMEOUT: Final = 2
 
@@ -152,7 +150,7 @@ class Overview:
 
     def _of_leader(self) -> dict[str, int]:
         raft, now = self._replica.raft, monotonic_ms()
-        up = {name: v for name, v in raft.peers().items() if now - v.heard_ms < UP_MS}
+        up = {name: view for name, view in raft.peers().items() if view.is_up(now)}
         synced = [name for name, view in up.items() if view.flow == Flow.REPLICATE.value]
         voters = raft.membership.voters
         return {

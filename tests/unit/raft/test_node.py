@@ -7,11 +7,12 @@ from coordsvc.raft.messages import (
     AppendReply,
     AppendRequest,
     Heartbeat,
+    HeartbeatReply,
     Membership,
     SnapshotMeta,
     VoteRequest,
 )
-from coordsvc.raft.node import RaftSettings, Refusal, Role
+from coordsvc.raft.node import UP_MS, RaftSettings, Refusal, Role
 from tests.scripts.raft_single import LATE, ack, entry, lead, node_of, sync
 
 
@@ -242,3 +243,20 @@ def test_it_tells_where_the_followers_are_that_have_answered() -> None:
     node.step("n2", AppendReply(node.term, True, 4), LATE + 10)
     assert node.followers_at(heard_since=LATE + 10) == [4]
     assert node.followers_at(heard_since=0) == [4, 3], "the other is still being asked"
+
+
+@pytest.mark.parametrize("answer", ["an entry", "a sign of life"])
+def test_a_follower_is_not_up_before_it_has_answered_this_leader(answer: str) -> None:
+    node = node_of()
+    lead(node)
+
+    def up(now: int) -> list[bool | None]:
+        return [node.peers()[name].is_up(now) for name in ("n2", "n3")]
+
+    assert up(LATE) == [None, None]
+    if answer == "an entry":
+        ack(node, "n2")
+    else:
+        node.step("n2", HeartbeatReply(node.term, 0), LATE + 1)
+    assert up(LATE + UP_MS - 1) == [True, None]
+    assert up(LATE + UP_MS + 1) == [False, False]
