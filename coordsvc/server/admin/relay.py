@@ -10,9 +10,10 @@ from typing import Final, cast
 import aiohttp
 
 from coordsvc.base.ids import NodeId
+from coordsvc.base.vocabulary import codes
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.admin.door import Tls
-from coordsvc.server.admin.problems import Problem
+from coordsvc.server.admin.problems import Problem, problem_of
 
 FORWARDED: Final = "X-Coordsvc-Forwarded"
 """Says that a member asks on behalf of somebody: such a request is never passed on again."""
@@ -43,21 +44,24 @@ class Relay:
         """Have the leader do it; return its answer.
 
         Raises:
-            Problem: what the leader said against it, or that it could not be asked.
+            Problem: what the leader said against it, or that it could not be asked: `not_leader`
+                if the order has surely not reached it, else `outcome_unknown`.
 
         """
+        may_arrive = False
         try:
             if self._tls is None and "Authorization" in headers:
                 await self._knock(leader)
+            may_arrive = bool(self._book.http(leader))
             status, answer = await self._exchange(
                 "POST", leader, path, body=body, headers=headers, within_s=ORDER_S
             )
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
-            raise Problem(
-                HTTPStatus.GATEWAY_TIMEOUT,
-                "outcome_unknown",
-                f"the leader {leader} could not be asked: {str(error) or 'no answer in time'}",
-            ) from error
+            text = f"the leader {leader} could not be asked: {str(error) or 'no answer in time'}"
+            if may_arrive and not isinstance(error, aiohttp.ClientConnectorError):
+                raise problem_of(codes.OUTCOME_UNKNOWN, text) from error
+            advice = f"{text}. Nothing was done; ask {leader} itself"
+            raise problem_of(codes.NOT_LEADER, advice) from error
         if status >= HTTPStatus.BAD_REQUEST:
             code, detail = str(answer.get("code")), str(answer.get("detail"))
             raise Problem(HTTPStatus(status), code, detail)

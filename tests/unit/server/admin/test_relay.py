@@ -19,7 +19,7 @@ class Book:
 
 @pytest.fixture
 async def leader():
-    """Answer with what was asked; /bad with a problem, /text with no JSON."""
+    """Answer with what was asked; /bad with a problem, /text with no JSON, /gone not at all."""
     seen = []
 
     async def echo(request):
@@ -32,7 +32,12 @@ async def leader():
     async def text(_request):
         return web.Response(text='"x"')
 
+    async def gone(request):
+        request.transport.abort()
+        return web.Response()
+
     app = web.Application()
+    app.router.add_route("*", "/gone", gone)
     app.router.add_route("*", "/good", echo)
     app.router.add_route("*", "/bad", bad)
     app.router.add_route("*", "/text", text)
@@ -51,13 +56,21 @@ async def test_the_leader_is_asked_on_behalf_of_somebody(leader):
     assert seen == [("GET", "1", None), ("POST", "1", "y")]
 
 
-@pytest.mark.parametrize(("name", "path"), [("dead", "/good"), ("n1", "/text"), ("who", "/good")])
-async def test_a_leader_that_cannot_be_asked_is_no_answer(leader, name, path):
+@pytest.mark.parametrize(
+    ("name", "path", "told"),
+    [
+        ("n1", "/text", (504, "outcome_unknown")),
+        ("n1", "/gone", (504, "outcome_unknown")),
+        ("dead", "/good", (503, "not_leader")),
+        ("who", "/good", (503, "not_leader")),
+    ],
+)
+async def test_an_outcome_is_unknown_only_if_the_order_may_have_arrived(leader, name, path, told):
     relay, _ = leader
     assert await relay.ask(name, path) is None
     with pytest.raises(Problem) as refusal:
         await relay.order(name, path, {}, {})
-    assert (refusal.value.status, refusal.value.code) == (504, "outcome_unknown")
+    assert (refusal.value.status, refusal.value.code) == told
 
 
 async def test_what_the_leader_says_against_it_is_passed_on(leader):
@@ -103,7 +116,7 @@ async def test_in_the_clear_a_token_goes_only_to_who_answers_in_the_clear(place)
         book, asked = await place(version)
         relay = Relay(book)
         if len(seen) == 1:
-            with pytest.raises(Problem, match="over TLS"):
+            with pytest.raises(Problem, match=r"over TLS\. Nothing was done"):
                 await relay.order("n1", "/do", {}, TOKEN)
         else:
             await relay.order("n1", "/do", {}, TOKEN)
