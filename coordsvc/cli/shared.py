@@ -299,6 +299,9 @@ def run(cli: click.Group) -> NoReturn:
     except (click.Abort, KeyboardInterrupt):
         sys.exit(exits.INTERRUPTED)
     except OSError as error:
+        if isinstance(error.__context__, KeyboardInterrupt):  # click could not end the line of ^C
+            tell("")
+            sys.exit(exits.INTERRUPTED)
         give_up_output("coordctl", error)
         sys.exit(exits.OTHER)
     sys.exit(code if isinstance(code, int) else 0)

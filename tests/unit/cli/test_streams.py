@@ -47,6 +47,22 @@ def test_what_nobody_can_be_told_does_not_change_the_exit_code():
     assert done.returncode == 75
 
 
+INTERRUPTED = """
+import click, signal
+from coordsvc.cli import shared
+signal.signal(signal.SIGINT, signal.default_int_handler)
+shared.run(click.Command("c", callback=lambda: signal.raise_signal(signal.SIGINT)))
+"""
+
+
+def test_an_interrupt_that_nobody_can_be_told_of_has_its_exit_code():
+    reading, writing = os.pipe()
+    os.close(reading)
+    done = subprocess.run([sys.executable, "-c", INTERRUPTED], check=False, stderr=writing)
+    os.close(writing)
+    assert done.returncode == 130
+
+
 def test_a_value_is_not_cut_short_in_silence_where_python_runs_unbuffered(tmp_path):
     limit = "import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))"
     program = f"{limit}; streams.write_in_full(); output.print_data(bytes(50_000))"
