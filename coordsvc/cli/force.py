@@ -69,7 +69,7 @@ def force_new_cluster(
         raise click.UsageError("--data-dir is another folder than SURVIVOR, which stays as it is")
     click.echo(WARNING, err=True)
     with failing():
-        folder = DataFolder.open_existing(survivor)
+        folder = DataFolder.open_existing(survivor, only_to_read=True)
         try:
             report = inspect_folder(folder)
             _tell(report)

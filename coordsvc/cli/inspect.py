@@ -39,10 +39,10 @@ known to be elsewhere:
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[DataFolder]:
+def _opened(path: Path, *, only_to_read: bool = False) -> Iterator[DataFolder]:
     folder: DataFolder | None = None
     try:
-        folder = DataFolder.open_existing(path)
+        folder = DataFolder.open_existing(path, only_to_read=only_to_read)
         yield folder
     except CoordsvcError as error:
         click.echo(f"coordsvc: {error}", err=True)
@@ -64,7 +64,7 @@ def inspect(data_dir: Path, *, entries: str | None, output: str) -> None:
     Nothing is changed. Exit code 0: it is sound; 1: it is damaged, and where; 2: it cannot be read.
     """
     wanted = _range(entries)
-    with _opened(data_dir) as folder:
+    with _opened(data_dir, only_to_read=True) as folder:
         report = inspect_folder(folder)
         if wanted is not None:
             _show_entries(report, *wanted, output=output)

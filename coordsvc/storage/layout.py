@@ -68,12 +68,14 @@ class Identity:
 class DataFolder:
     """An open data folder. The lock is held until `close` or the end of the process."""
 
-    def __init__(self, path: Path, identity: Identity, lock: int) -> None:
+    def __init__(
+        self, path: Path, identity: Identity, lock: int, *, only_to_read: bool = False
+    ) -> None:
         self._lock = lock
         self.path = path
         self.identity = identity
-        self.log = OsFiles(path / _LOG)
-        self.snapshots = OsFiles(path / _SNAPSHOTS)
+        self.log = OsFiles(path / _LOG, only_to_read=only_to_read)
+        self.snapshots = OsFiles(path / _SNAPSHOTS, only_to_read=only_to_read)
 
     @classmethod
     def open(
@@ -108,8 +110,10 @@ class DataFolder:
         return cls._opened(path, lambda: _checked(path, cluster, node) or created())
 
     @classmethod
-    def open_existing(cls, path: Path) -> DataFolder:
+    def open_existing(cls, path: Path, *, only_to_read: bool = False) -> DataFolder:
         """Open a folder that is there, whoever it belongs to: its `identity` says.
+
+        With `only_to_read` it need not be writable: a disk that has failed often is not.
 
         Raises:
             SetupError: it is no data folder, is in use, or was written by a newer program.
@@ -117,15 +121,17 @@ class DataFolder:
         """
         if not (path / _IDENTITY).is_file():
             raise SetupError(f"{path}: is no data folder: there is no {_IDENTITY}")
-        return cls._opened(path, lambda: _present(path))
+        return cls._opened(path, lambda: _present(path), only_to_read=only_to_read)
 
     @classmethod
-    def _opened(cls, path: Path, identity_of: Callable[[], Identity]) -> DataFolder:
+    def _opened(
+        cls, path: Path, identity_of: Callable[[], Identity], *, only_to_read: bool = False
+    ) -> DataFolder:
         """Lock the folder and look whose it is; if that fails it is not locked any more."""
         try:
-            lock = _locked(path)
+            lock = _locked_to_read(path) if only_to_read else _locked(path)
             try:
-                return cls(path, identity_of(), lock)
+                return cls(path, identity_of(), lock, only_to_read=only_to_read)
             except (OSError, SetupError):
                 os.close(lock)
                 raise
@@ -211,8 +217,28 @@ def _make_folder(path: Path) -> None:
 def _locked(path: Path) -> int:
     """Return the descriptor that holds the lock; the system releases it when the process ends."""
     descriptor = os.open(path / _LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, _FILE_MODE)
+    _take(path, descriptor, fcntl.LOCK_EX)
+    with suppress(OSError):  # people read it; without room for it the lock holds all the same
+        os.ftruncate(descriptor, 0)
+        os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
+    return descriptor
+
+
+def _locked_to_read(path: Path) -> int:
+    """Keep writers out, also where nothing can be written."""
+    with suppress(OSError):
+        return _locked(path)
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        descriptor = os.open(path / _LOCK, os.O_RDONLY | os.O_CLOEXEC)
+    except FileNotFoundError:  # a copy: whoever used it would have made one
+        return os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    _take(path, descriptor, fcntl.LOCK_SH)  # NFS grants no other to who may not write
+    return descriptor
+
+
+def _take(path: Path, descriptor: int, kind: int) -> None:
+    try:
+        fcntl.flock(descriptor, kind | fcntl.LOCK_NB)
     except BlockingIOError:
         pid = os.pread(descriptor, 32, 0).decode("ascii", "replace").strip() or "unknown"
         os.close(descriptor)
@@ -220,10 +246,6 @@ def _locked(path: Path) -> int:
             f"{path}: another process (pid {pid}) uses this data folder. Stop it first, or give "
             "this node a folder of its own."
         ) from None
-    with suppress(OSError):  # people read it; without room for it the lock holds all the same
-        os.ftruncate(descriptor, 0)
-        os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
-    return descriptor
 
 
 def _checked(path: Path, cluster: str, node: NodeId) -> Identity | None:

@@ -98,10 +98,11 @@ class OsFile:
 class OsFiles:
     """One folder of the real file system. See `files.Files` for the promises."""
 
-    __slots__ = ("_folder",)
+    __slots__ = ("_access", "_folder")
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *, only_to_read: bool = False) -> None:
         self._folder = folder
+        self._access = os.O_RDONLY if only_to_read else os.O_RDWR
 
     def names(self) -> list[str]:
         """Return the names of the files in the folder, sorted."""
@@ -109,8 +110,8 @@ class OsFiles:
             return sorted(entry.name for entry in entries if entry.is_file(follow_symlinks=False))
 
     def open(self, name: str, *, create: bool = False) -> OsFile:
-        """Open a file for reading and writing; with `create`, a new one."""
-        flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT | os.O_EXCL if create else 0)
+        """Open a file; with `create`, a new one."""
+        flags = self._access | os.O_CLOEXEC | (os.O_CREAT | os.O_EXCL if create else 0)
         place = self.place_of(name)
         with _translated("open", place):
             return OsFile(os.open(place, flags, _FILE_MODE), place)
