@@ -14,8 +14,9 @@ from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.cli.main import SETUP_EXIT
 from coordsvc.server.certificates import Certificates
-from coordsvc.server.config import FILE_VARIABLE, Resolved, resolve
+from coordsvc.server.config import Resolved, resolve
 from coordsvc.server.options import OPTIONS, Option
+from coordsvc.server.sources import FILE_VARIABLE
 
 
 def node_parameters() -> list[click.Parameter]:

@@ -1,51 +1,25 @@
 """Settings of one node: from flags, environment and file, checked as a whole.
 
-Each option is taken from the first place that has it: flag, variable, file, default. All faults
-are reported together, each with the option, where its value came from, and what is accepted.
+All faults are reported together, each with the option, where its value came from, and what is
+accepted.
 """
 
 from __future__ import annotations
 
-import difflib
-import re
-import tomllib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import combinations
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from coordsvc.base.errors import SetupError
-from coordsvc.server import options, zoocfg
+from coordsvc.server import options
 from coordsvc.server.addresses import Address, Member
-from coordsvc.server.options import OPTIONS, VARIABLE_PREFIX, Option
+from coordsvc.server.options import OPTIONS, Option
+from coordsvc.server.sources import Choice, choices_of
 from coordsvc.server.tls import NONE, REQUIRED
 
 T = TypeVar("T")
-
-DEFAULT: Final = "default"
-FILE_VARIABLE: Final = "COORDSVC_CONFIG"
-
-OTHER_VARIABLES: Final = frozenset(
-    {
-        FILE_VARIABLE,
-        "COORDSVC_ENDPOINTS",
-        "COORDSVC_HTTP_ENDPOINTS",
-        "COORDSVC_TIMEOUT",
-        "COORDSVC_OUTPUT",
-        "COORDSVC_TOKEN",
-        "COORDSVC_FENCE",
-        "COORDSVC_LOCK",
-        "COORDSVC_EVENT",
-        "COORDSVC_PATH",
-        "COORDSVC_REVISION",
-        "COORDSVC_TEST_ADDR",
-    }
-)
-"""Variables of the command-line tools and the client: not the server's, but not typos."""
-
-_INJECTED: Final = re.compile(r"COORDSVC(_\w+)?_(SERVICE_(HOST|PORT)(_\w+)?|PORT(_\w+)?)")
-"""What Kubernetes and container links put into the environment beside a service of this name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,15 +86,6 @@ class Settings:
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """The value of one option as text, and where it came from."""
-
-    option: Option[object]
-    text: str
-    origin: str
-
-
-@dataclass(frozen=True, slots=True)
 class Resolved:
     """Settings, and how they came about."""
 
@@ -149,22 +114,9 @@ def resolve(
         SetupError: with one line for each fault.
 
     """
-    if file is None and environment.get(FILE_VARIABLE):
-        file = Path(environment[FILE_VARIABLE])
     faults: list[str] = []
     warnings: list[str] = []
-    given: dict[str, Choice] = {}
-    for source in (
-        _from_zoo_cfg(zoo_cfg, faults, warnings),
-        _from_file(file, faults),
-        _from_environment(environment, faults),
-    ):
-        given.update((choice.option.name, choice) for choice in source)
-    for option in OPTIONS:
-        if option.name in flags:
-            given[option.name] = Choice(option, flags[option.name], option.flag)
-        given.setdefault(option.name, Choice(option, option.default, DEFAULT))
-    assert flags.keys() <= given.keys(), "the command line knows only options of the table"
+    given = choices_of(flags, environment, file, zoo_cfg, faults=faults, warnings=warnings)
     settings = _Reader(given, faults).settings()
     faults.extend(() if faults else _contradictions(settings))
     if faults:
@@ -172,72 +124,6 @@ def resolve(
     warnings += _doubts(settings)
     choices = tuple(given[option.name] for option in OPTIONS)
     return Resolved(settings, choices, tuple(warnings))
-
-
-def unknown(what: str, word: str, known: Iterable[str]) -> str:
-    """Return the complaint about a word that is not known, with the nearest one that is."""
-    near = difflib.get_close_matches(word, list(known), n=1, cutoff=0.6)
-    return f"{what}: unknown" + (f"; did you mean {near[0]}?" if near else "")
-
-
-def _from_environment(environment: Mapping[str, str], faults: list[str]) -> Iterator[Choice]:
-    by_variable = {option.variable: option for option in OPTIONS}
-    for variable, text in sorted(environment.items()):
-        if variable in by_variable:
-            yield Choice(by_variable[variable], text, variable)
-        elif (
-            variable.startswith(VARIABLE_PREFIX)
-            and variable not in OTHER_VARIABLES
-            and _INJECTED.fullmatch(variable) is None
-        ):
-            faults.append(unknown(f"variable {variable}", variable, by_variable))
-
-
-def _from_zoo_cfg(file: Path | None, faults: list[str], warnings: list[str]) -> Iterator[Choice]:
-    if file is None:
-        return
-    read = zoocfg.read(file)
-    warnings += read.warnings
-    faults += (f"{file}: {fault}" for fault in read.faults)
-    by_name = {option.name: option for option in OPTIONS}
-    for name, text in read.options.items():
-        yield Choice(by_name[name], text, str(file))
-
-
-def _from_file(file: Path | None, faults: list[str]) -> Iterator[Choice]:
-    by_name = {option.name: option for option in OPTIONS}
-    for key, value in _read_toml(file, faults).items():
-        option = by_name.get(key)
-        if option is None:
-            faults.append(unknown(f"key {key} in {file}", key.replace("_", "-"), by_name))
-            continue
-        try:
-            yield Choice(option, _text_of(value), str(file))
-        except ValueError as error:
-            faults.append(f"{key} ({file}): {error}; accepted is {option.kind.accepts}")
-
-
-def _read_toml(file: Path | None, faults: list[str]) -> dict[str, object]:
-    if file is None:
-        return {}
-    try:
-        return tomllib.loads(file.read_text(encoding="utf-8-sig"))  # some editors sign it
-    except OSError as error:
-        faults.append(f"{file}: cannot be read: {error.strerror}")
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        faults.append(f"{file}: not TOML: {error}")
-    return {}
-
-
-def _text_of(value: object) -> str:
-    """Return a value of the file as a flag would give it; a list joined by commas."""
-    if isinstance(value, list):
-        return ",".join(_text_of(part) for part in value)
-    if isinstance(value, bool):
-        return str(value).lower()
-    if isinstance(value, str | int | float):
-        return str(value)
-    raise ValueError(f"a {type(value).__name__} is not a value")
 
 
 class _Reader:
@@ -253,9 +139,9 @@ class _Reader:
         try:
             return option.kind.parse(choice.text)
         except ValueError as error:
+            text = "" if option.kind.may_be_secret else f" = {choice.text!r}"
             self._faults.append(
-                f"{option.name} = {choice.text!r} ({choice.origin}): {error}; "
-                f"accepted is {option.kind.accepts}"
+                f"{option.name}{text} ({choice.origin}): {error}; accepted is {option.kind.accepts}"
             )
             return option.kind.parse(option.default)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, Generic, TypeVar
 
 from coordsvc.protocols.zookeeper.operators.words import WORDS
-from coordsvc.server.addresses import NODE_NAME, Address, Member, address_of, members_of
+from coordsvc.server.addresses import NODE_NAME, Address, Member, address_of, is_host, members_of
 from coordsvc.server.users import users_of
 
 T_co = TypeVar("T_co", covariant=True)
@@ -28,6 +28,10 @@ class Kind(Generic[T_co]):
     parse: Callable[[str], T_co]
     """Raises ValueError for what is not accepted."""
     is_switch: bool = False
+    separator: str = ""
+    """What stands between its parts, if it is a list."""
+    may_be_secret: bool = False
+    """Whether a text that is refused may be the secret itself, and so is not to be repeated."""
 
 
 def _parse_name(text: str) -> str:
@@ -36,14 +40,30 @@ def _parse_name(text: str) -> str:
     return text
 
 
+def _parse_address(text: str) -> Address:
+    address = address_of(text)
+    if not is_host(address.host):
+        raise ValueError("neither the name nor the number of a host")
+    return address
+
+
 def _parse_optional_address(text: str) -> Address | None:
-    return address_of(text) if text else None
+    return _parse_address(text) if text else None
+
+
+def _path_of(text: str) -> Path:
+    if "\0" in text:
+        raise ValueError("not a path")
+    try:
+        return Path(text).expanduser()
+    except RuntimeError:
+        raise ValueError("no such home folder") from None
 
 
 def _parse_folder(text: str) -> Path:
     if not text:
         raise ValueError("no path")
-    return Path(text).expanduser()
+    return _path_of(text)
 
 
 def _parse_digest(text: str) -> str:
@@ -54,16 +74,18 @@ def _parse_digest(text: str) -> str:
 
 
 def _parse_file(text: str) -> Path | None:
-    return Path(text).expanduser() if text else None
+    return _path_of(text) if text else None
 
 
 def _parse_password(text: str) -> str:
     if not text:
         return ""
     try:
-        return Path(text).expanduser().read_text(encoding="utf-8").strip()
-    except (OSError, UnicodeDecodeError) as error:
-        raise ValueError(f"cannot be read: {error}") from error
+        return _path_of(text).read_text(encoding="utf-8").strip()
+    except OSError as error:
+        raise ValueError(f"cannot be read: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise ValueError("cannot be read: it is not UTF-8") from None
 
 
 def _parse_secret(text: str) -> str:
@@ -102,7 +124,7 @@ def _parse_millis(text: str, *, least: int, most: int) -> int:
     found = _TIME.fullmatch(text)
     if found is None:
         raise ValueError("not a time")
-    millis = round(float(found[1]) * _UNITS[found[2]])
+    millis = round(min(float(found[1]) * _UNITS[found[2]], most + 1))  # infinity is no integer
     if not least <= millis <= most:
         raise ValueError("out of range")
     return millis
@@ -159,25 +181,38 @@ def choice(*choices: str) -> Kind[str]:
 
 
 NAME: Final = Kind("NAME", "up to 64 letters, digits, dots, dashes and underscores", _parse_name)
-ADDRESS: Final = Kind("HOST:PORT", "host:port or [ipv6]:port", address_of)
+ADDRESS: Final = Kind("HOST:PORT", "host:port or [ipv6]:port", _parse_address)
 REACHED_AT: Final = Kind(
     "HOST:PORT", "host:port or [ipv6]:port, or nothing", _parse_optional_address
 )
 FOLDER: Final = Kind("FOLDER", "a path", _parse_folder)
 SECRET: Final = Kind(
-    "FILE", "a file that holds 16 or more printable characters, or nothing", _parse_secret
+    "FILE",
+    "a file that holds 16 or more printable characters, or nothing",
+    _parse_secret,
+    may_be_secret=True,
 )
 SWITCH: Final = Kind("BOOL", "true or false", _parse_switch, is_switch=True)
 FILE: Final = Kind("FILE", "a path, or nothing", _parse_file)
-PASSWORD: Final = Kind("FILE", "a file that can be read, or nothing", _parse_password)
-USERS: Final = Kind("FILE", "a file of user:password lines, or nothing", _parse_users)
-NAMES: Final = Kind("LIST", "names separated by semicolons", _parse_names)
-WORD_LIST: Final = Kind("LIST", f"words of {', '.join(WORDS)}, or *, or nothing", _parse_words)
+PASSWORD: Final = Kind(
+    "FILE", "a file that can be read, or nothing", _parse_password, may_be_secret=True
+)
+USERS: Final = Kind(
+    "FILE", "a file of user:password lines, or nothing", _parse_users, may_be_secret=True
+)
+NAMES: Final = Kind("LIST", "names separated by semicolons", _parse_names, separator=";")
+WORD_LIST: Final = Kind(
+    "LIST", f"words of {', '.join(WORDS)}, or *, or nothing", _parse_words, separator=","
+)
 DIGEST: Final = Kind(
-    "USER:DIGEST", "a user, `:`, and the base64 of the SHA-1 of user:password", _parse_digest
+    "USER:DIGEST",
+    "a user, `:`, and the base64 of the SHA-1 of user:password",
+    _parse_digest,
+    may_be_secret=True,
 )
 MEMBERS: Final[Kind[tuple[Member, ...]]] = Kind(
     "LIST",
     "name=host[:peer][/client[/http]],... such as n1=10.0.0.1:2281/2181/8181,n2=10.0.0.2",
     members_of,
+    separator=",",
 )

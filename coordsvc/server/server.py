@@ -126,6 +126,7 @@ class Server:
             gc.enable()
         self.log.info(
             "recovered",
+            folder=str(self.folder.path.absolute()),
             revision=recovered.machine.revision,
             entries=len(recovered.raft.entries),
             term=recovered.raft.hard_state.term,

@@ -253,3 +253,37 @@ def test_two_doors_do_not_share_a_port_unless_any_port_will_do():
 def test_nobody_is_told_of_port_0():
     (fault,) = faults(flags={"advertise-peer": "a:0"})
     assert fault.startswith("nobody can connect to a:0: say with advertise-peer")
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "zookeeper-super-digest",
+        "admin-token-file",
+        "sasl-users-file",
+        "tls-key-password-file",
+        "peer-tls-key-password-file",
+    ],
+)
+def test_a_secret_in_the_place_of_its_file_or_digest_is_not_repeated(name):
+    (fault,) = faults(flags={name: "super:hunter2"})
+    assert fault.startswith(f"{name} (--{name}): ")
+    assert "hunter2" not in fault
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("data-dir", "~nobody-of-this-name/x"),
+        ("data-dir", "a\0b"),
+        ("tls-key-file", "~nobody-of-this-name/x"),
+        ("admin-token-file", "~nobody-of-this-name/x"),
+        ("election-ms", "9" * 400),
+        ("client-address", "a..b:5"),
+        ("advertise-peer", "a..b:5"),
+    ],
+    ids=lambda text: ascii(text[:20]),
+)
+def test_a_value_that_the_system_would_stumble_over_is_a_fault_like_any_other(name, text):
+    (fault,) = faults(flags={name: text, "insecure": "true"})
+    assert f"(--{name}): " in fault
