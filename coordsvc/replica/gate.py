@@ -19,6 +19,7 @@ from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
+from coordsvc.replica.restoration import REVISION_BUMP
 
 _STRANGERS: Final = (
     "are of two clusters with the same name. If one was removed, or is to be added: stop it, move"
@@ -96,8 +97,8 @@ class Gate:
         if knows_better or not members_of(self._raft.membership):
             return None
         if self._is_member_elsewhere(greeting) and not self._takes_our_place(greeting, known):
-            # By no index, so that it is not heeded: our folder may be the one that is misplaced.
-            return Dismissal(0, f"{info.name} and {self._own.name} {_STRANGERS}")
+            weight = 0 if self._may_be_misplaced() else index  # by no index it is not heeded
+            return Dismissal(weight, f"{info.name} and {self._own.name} {_STRANGERS}")
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
@@ -151,6 +152,16 @@ class Gate:
         info = greeting.info
         is_there = known is not None and known.info_of(info.name).peer == info.peer
         return is_there or self._own.name in greeting.unmet
+
+    def _may_be_misplaced(self) -> bool:
+        """Tell whether our folder may have been brought to another cluster, which is to go on.
+
+        Not if a cluster works with it: then the other, such as the one that ours was restored
+        from, has to stop. That a lone node leads shows nothing, unless it was restored.
+        """
+        raft = self._raft
+        is_alone = is_sole_voter(raft.membership, self._own.name)
+        return raft.leader is None or (is_alone and raft.membership_index < REVISION_BUMP)
 
     def _membership_of(self, name: NodeId) -> Membership | None:
         """Return the membership to judge by: one that is left out may be needed until it is so."""

@@ -7,6 +7,7 @@ from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.replica.gate import Gate, Greeting
 from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
+from coordsvc.replica.restoration import REVISION_BUMP
 
 A, B = MemberInfo("a", 1), MemberInfo("b", 2)
 THREE = Membership(("a", "b", "c"), infos=(A, B))
@@ -19,6 +20,7 @@ class Raft:
         self.membership_index = index
         self.committed_membership_index = index
         self.passive = False
+        self.leader = None
         self.sticky_ms = 0
         self.last_index = index
         self.last_term = 0
@@ -94,6 +96,34 @@ def test_a_working_cluster_is_stopped_only_where_it_stands_in_the_place_of_ours(
     theirs = Gate(own, raft, SilentLogger())
     theirs.dismissed("a", gate_of()[0].refusal_of(theirs.greeting()))
     assert raft.passive == is_stopped
+
+
+@pytest.mark.parametrize(
+    ("voters", "index", "leader", "is_stopped"),
+    [
+        ("ade", REVISION_BUMP + 2, "d", True),
+        ("ade", 10, "a", True),
+        ("a", REVISION_BUMP + 2, "a", True),
+        ("ade", REVISION_BUMP + 2, None, False),
+        ("a", 10, "a", False),
+    ],
+)
+def test_a_cluster_that_works_stops_the_one_that_it_was_restored_from(
+    voters, index, leader, is_stopped
+):
+    gate, ours = gate_of(Membership(tuple(voters), infos=(A,)), index)
+    ours.leader = leader
+    infos = MemberInfo("a", 7), MemberInfo("b", 8), MemberInfo("c", 9)
+    raft = Raft(Membership(("a", "b", "c"), infos=infos), 5)
+    old = Gate(infos[1], raft, SilentLogger())
+    old.dismissed("a", gate.refusal_of(old.greeting()))
+    assert raft.passive == is_stopped
+
+
+def test_a_cluster_that_works_lets_no_foreign_folder_in_for_a_member_that_it_never_met():
+    gate, raft = gate_of()
+    raft.leader = "a"
+    assert gate.refusal_of(Greeting(MemberInfo("c", 9, "c:1"), Knowledge(5, folders=(7, 8, 9))))
 
 
 def test_empty_nodes_that_have_formed_a_cluster_with_us_in_it_are_stopped():
