@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import Enum
@@ -15,9 +13,9 @@ from coordsvc.base.ids import Term
 from coordsvc.offline.inspection import FolderReport
 from coordsvc.raft.membership import is_sole_voter
 from coordsvc.raft.messages import HardState
-from coordsvc.replica.codec import decode_hard_state, encode_hard_state
+from coordsvc.replica.codec import decode_entries, decode_hard_state, encode_hard_state
 from coordsvc.replica.restoration import TERM_BUMP
-from coordsvc.storage import repair, segment
+from coordsvc.storage import repair, segment, spare
 from coordsvc.storage.damage import Damaged
 from coordsvc.storage.inspection import examine_log
 from coordsvc.storage.layout import DataFolder
@@ -114,6 +112,7 @@ def mend(folder: DataFolder, report: FolderReport, plan: Plan, *, now: datetime)
     """
     if plan.action is Action.NOTHING:
         raise SetupError(f"{folder.path}: {plan.says}; there is nothing to repair")
+    _require_room(folder, plan)
     place = folder.path / f"{KEPT}{now.astimezone(UTC):%Y%m%dT%H%M%S}"
     try:
         place.mkdir(mode=0o700)
@@ -124,25 +123,33 @@ def mend(folder: DataFolder, report: FolderReport, plan: Plan, *, now: datetime)
     if plan.action is Action.DROP:
         repair.drop_before(folder.log, kept, plan.segment)
         return place
-    salt = folder.identity.salt
+    log, salt = folder.log_of_its_user(), folder.identity.salt
     state = encode_hard_state(HardState(_term_of(report) + TERM_BUMP, None))
-    repair.cut(folder.log, kept, plan.segment, plan.offset, salt=salt, state=state)
-    WriteAheadLog.open(folder.log, salt=salt).close()
-    _give_to_owner(folder)
+    repair.cut(log, kept, plan.segment, plan.offset, salt=salt, state=state)
+    WriteAheadLog.open(log, salt=salt).close()
     return place
 
 
-def _give_to_owner(folder: DataFolder) -> None:
-    """After `sudo`, let the node's own user have the files that were made anew."""
-    if os.geteuid() == 0:
-        owner = folder.path.stat()
-        for name in folder.log.names():
-            with suppress(PermissionError):  # a container's root may not
-                os.lchown(folder.log.place_of(name), owner.st_uid, owner.st_gid)
+def _require_room(folder: DataFolder, plan: Plan) -> None:
+    """Raise SetupError if the copies, and a segment that is made anew, would fill the disk."""
+    is_cut = plan.action is Action.CUT
+    sizes = {name: Path(folder.log.place_of(name)).stat().st_size for name in folder.log.names()}
+    needed = max(sizes.values()) - sizes.get(spare.NAME, 0) if is_cut else 0
+    for name, size in sizes.items():
+        number = segment.number_of(name)
+        if number is not None and (number >= plan.segment) == is_cut:
+            needed += size
+    free = folder.log.free_bytes()
+    if free < needed:
+        raise SetupError(
+            f"{folder.path}: a repair needs {needed} bytes, for it keeps what was there, and {free}"
+            " are free. Nothing was done: make room, or repair a copy on another disk"
+        )
 
 
 def _term_of(report: FolderReport) -> Term:
     """Return the highest term that anything in the folder names."""
     behind = [decode_hard_state(state).term for state in report.log.states_behind]
+    behind += (entry[0] for each in report.log.entries_behind for entry in decode_entries(each))
     snapshot = report.snapshot.term if report.snapshot is not None else 0
     return max([report.hard_state.term, report.last_term, snapshot, *behind])

@@ -47,6 +47,8 @@ class LogReport:
     """The highest index in a good record behind the first damage; 0 if there is none."""
     states_behind: list[bytes] = field(default_factory=list)
     """The hard states in good records behind the first damage."""
+    entries_behind: list[bytes] = field(default_factory=list)
+    """The payloads of the good records of entries there: the state of their term may be lost."""
     is_vouched: bool = False
     """Whether the log ends with the mark of a clean stop."""
 
@@ -152,6 +154,8 @@ def _take_behind(report: LogReport, records: list[Record]) -> None:
         report.last_index_behind = max(report.last_index_behind, each.last_index)
         if each.kind == framing.STATE:
             report.states_behind.append(each.payload)
+        elif each.kind == framing.ENTRIES:
+            report.entries_behind.append(each.payload)
 
 
 def _segment_report(

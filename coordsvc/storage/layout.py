@@ -169,6 +169,16 @@ class DataFolder:
         finally:
             os.close(lock)
 
+    def log_of_its_user(self) -> OsFiles:
+        """Return the log so that after `sudo` the node's own user still has all its files.
+
+        That is the owner of the identity: the folder may be root's, and the user's by its group.
+        """
+        if os.geteuid() != 0:
+            return self.log
+        found = (self.path / _IDENTITY).stat()
+        return OsFiles(self.path / _LOG, owner=(found.st_uid, found.st_gid))
+
     def note_log(self) -> None:
         """Note that the log has its first segment, if that is not noted yet.
 

@@ -98,10 +98,14 @@ class OsFile:
 class OsFiles:
     """One folder of the real file system. See `files.Files` for the promises."""
 
-    __slots__ = ("_access", "_folder")
+    __slots__ = ("_access", "_folder", "_owner")
 
-    def __init__(self, folder: Path, *, only_to_read: bool = False) -> None:
+    def __init__(
+        self, folder: Path, *, only_to_read: bool = False, owner: tuple[int, int] | None = None
+    ) -> None:
+        """Prepare; every file that is opened is given to `owner`, a user and a group, if any."""
         self._folder = folder
+        self._owner = owner
         self._access = os.O_RDONLY if only_to_read else os.O_RDWR
 
     def names(self) -> list[str]:
@@ -113,8 +117,14 @@ class OsFiles:
         """Open a file; with `create`, a new one."""
         flags = self._access | os.O_CLOEXEC | (os.O_CREAT | os.O_EXCL if create else 0)
         place = self.place_of(name)
+        if self._owner is not None:
+            flags |= os.O_NOFOLLOW  # or the owner could have any file given to it
         with _translated("open", place):
-            return OsFile(os.open(place, flags, _FILE_MODE), place)
+            descriptor = os.open(place, flags, _FILE_MODE)
+        if self._owner is not None:
+            with suppress(OSError):  # a container's root may not
+                os.fchown(descriptor, *self._owner)
+        return OsFile(descriptor, place)
 
     def rename(self, old: str, new: str) -> None:
         """Give a file another name, atomically replacing what had it."""

@@ -168,7 +168,7 @@ class _Reader:
             options["zookeeper-frame-bytes-max"] = str(size)
         self._words()
         if "admin.serverPort" in pairs and self._has_admin_server():
-            host = pairs.get("admin.serverAddress", EVERYWHERE)
+            host = pairs.get("admin.serverAddress") or EVERYWHERE
             self._door(
                 "zookeeper-admin-address", host, self._number("admin.serverPort", ADMIN_PORT)
             )

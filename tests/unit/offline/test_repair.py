@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+import msgpack
 import pytest
 
 from coordsvc.base.errors import SetupError
 from coordsvc.offline import repair
 from coordsvc.offline.inspection import inspect_folder
 from coordsvc.offline.repair import Action, mend, plan_of
-from coordsvc.raft.messages import Membership
+from coordsvc.raft.messages import COMMAND, HardState, Membership
+from coordsvc.replica.codec import encode_hard_state
 from coordsvc.replica.recover import recover
 from coordsvc.replica.vault import Vault
 from coordsvc.storage.inspection import examine_log
 from coordsvc.storage.layout import DataFolder
+from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog
 from tests.samples.later import take_snapshot
@@ -172,12 +177,53 @@ def test_the_log_of_one_that_would_decide_alone_is_not_cut(folder, voters, began
     assert ("force-new-cluster" in plan.says) != is_cut
 
 
-def test_after_sudo_what_a_cut_has_made_belongs_to_the_owner_of_the_folder(folder, monkeypatch):
-    given = {}
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_after_sudo_what_a_cut_has_made_belongs_to_the_nodes_user(
+    folder, monkeypatch, is_interrupted
+):
+    identity, given = folder.path / "identity.json", {}
+    if os.geteuid() == 0:
+        os.chown(identity, 1234, 1234)  # the folder stays root's, as a volume of Kubernetes does
+
+    def crash(*_args, **_more):
+        raise KeyboardInterrupt
+
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    monkeypatch.setattr("os.lchown", lambda place, user, _group: given.update({place: user}))
+    monkeypatch.setattr("os.fchown", lambda at, user, _: given.update({os.fstat(at).st_ino: user}))
+    if is_interrupted:
+        monkeypatch.setattr(WriteAheadLog, "open", crash)
     last = segments(folder)[-1]
     spoil(last, 170)
     report = inspect_folder(folder)
-    mend(folder, report, repair.Plan(Action.CUT, 3, report.log.damage[0].offset, ""), now=NOW)
-    assert given[str(last)] == folder.path.stat().st_uid
+    with suppress(KeyboardInterrupt):
+        mend(folder, report, plan_of(folder, report), now=NOW)
+    assert given[last.stat().st_ino] == identity.stat().st_uid
+
+
+def test_the_term_of_entries_behind_the_damage_counts_where_their_hard_state_is_lost(folder):
+    wal = WriteAheadLog.open(folder.log, salt=folder.identity.salt)
+    state = encode_hard_state(HardState(3_000, "n1"))
+    wal.save_state(state)
+    wal.sync()
+    wal.append(63, 63, msgpack.packb([(3_000, COMMAND, 0, b"")]))
+    wal.close()
+    last = segments(folder)[-1]
+    spoil(last, last.read_bytes().rindex(state))
+    report = inspect_folder(folder)
+    mend(folder, report, plan_of(folder, report), now=NOW)
+    assert start(folder).raft.hard_state.term > 3_000
+
+
+@pytest.mark.parametrize("action", [Action.CUT, Action.DROP])
+def test_without_room_for_the_copy_nothing_is_begun(folder, monkeypatch, action):
+    if action is Action.DROP:
+        take_snapshot(folder, 60)
+    damaged = segments(folder)[action is Action.CUT]
+    spoil(damaged, 180)
+    report = inspect_folder(folder)
+    plan = plan_of(folder, report)
+    assert plan.action is action
+    monkeypatch.setattr(OsFiles, "free_bytes", lambda _self: damaged.stat().st_size - 1)
+    with pytest.raises(SetupError, match="Nothing was done: make room"):
+        mend(folder, report, plan, now=NOW)
+    assert not list(folder.path.glob("before-repair-*"))

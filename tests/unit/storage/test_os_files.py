@@ -99,3 +99,10 @@ def test_a_folder_that_is_gone_is_a_failed_disk(tmp_path):
     for use in (gone.names, gone.free_bytes, gone.sync_names):
         with pytest.raises(DiskFailed, match="gone"):
             use()
+
+
+def test_no_file_elsewhere_is_given_to_an_owner_through_a_link(tmp_path):
+    (tmp_path / "secret").touch()
+    (tmp_path / "link").symlink_to(tmp_path / "secret")
+    with pytest.raises(DiskFailed, match="open of"):
+        OsFiles(tmp_path, owner=(os.getuid(), os.getgid())).open("link")

@@ -384,3 +384,8 @@ def test_the_address_for_clients_counts_also_where_the_line_of_the_server_has_th
 @pytest.mark.parametrize("key", ["client.portUnification", "ssl.quorum.hostnameVerification"])
 def test_what_is_asked_of_tls_and_not_done_is_told(key):
     assert any(key in warning for warning in translated(f"{SAMPLE}{key}=true").warnings)
+
+
+def test_an_admin_server_with_an_empty_address_listens_everywhere():
+    made = translated(THREE + "admin.serverAddress=\nadmin.serverPort=8080", my_id="1")
+    assert made.options["zookeeper-admin-address"] == "0.0.0.0:8080"
