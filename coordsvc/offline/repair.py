@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import Enum
@@ -139,7 +141,8 @@ def _require_room(folder: DataFolder, plan: Plan) -> None:
         number = segment.number_of(name)
         if number is not None and (number >= plan.segment) == is_cut:
             needed += size
-    free = folder.log.free_bytes()
+    disk = shutil.disk_usage(folder.path)
+    free = disk.total - disk.used if os.geteuid() == 0 else disk.free  # root has a reserve
     if free < needed:
         raise SetupError(
             f"{folder.path}: a repair needs {needed} bytes, for it keeps what was there, and {free}"

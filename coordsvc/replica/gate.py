@@ -25,6 +25,10 @@ _STRANGERS: Final = (
     "are of two clusters with the same name. If one was removed, or is to be added: stop it, move"
     " its folder away, and start it with --join"
 )
+_SUCCEEDED: Final = (
+    "stands still: {node} is of a cluster with the same name that was restored from a backup, and"
+    " only one may go on. If that restore was a mistake, stop its nodes and restart these"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,8 +101,7 @@ class Gate:
         if knows_better or not members_of(self._raft.membership):
             return None
         if self._is_member_elsewhere(greeting) and not self._takes_our_place(greeting, known):
-            weight = 0 if self._may_be_misplaced() else index  # by no index it is not heeded
-            return Dismissal(weight, f"{info.name} and {self._own.name} {_STRANGERS}")
+            return self._dismissal_of_a_stranger(greeting)
         if known is None:
             return Dismissal(index, f"{info.name} is not a member of the cluster (any more)")
         identity = known.info_of(info.name).identity
@@ -153,15 +156,16 @@ class Gate:
         is_there = known is not None and known.info_of(info.name).peer == info.peer
         return is_there or self._own.name in greeting.unmet
 
-    def _may_be_misplaced(self) -> bool:
-        """Tell whether our folder may have been brought to another cluster, which is to go on.
+    def _dismissal_of_a_stranger(self, greeting: Greeting) -> Dismissal:
+        """Stop another cluster only if ours works, and may have been restored from that one.
 
-        Not if a cluster works with it: then the other, such as the one that ours was restored
-        from, has to stop. That a lone node leads shows nothing, unless it was restored.
+        Else the two have met by chance, or our folder is misplaced: by no index it is not heeded.
         """
-        raft = self._raft
-        is_alone = is_sole_voter(raft.membership, self._own.name)
-        return raft.leader is None or (is_alone and raft.membership_index < REVISION_BUMP)
+        index, name, own = self._raft.membership_index, greeting.info.name, self._own.name
+        is_restored = index // REVISION_BUMP > greeting.knowledge.index // REVISION_BUMP
+        if is_restored and self._raft.leader is not None:
+            return Dismissal(index, f"{name} {_SUCCEEDED.format(node=own)}")
+        return Dismissal(0, f"{name} and {own} {_STRANGERS}")
 
     def _membership_of(self, name: NodeId) -> Membership | None:
         """Return the membership to judge by: one that is left out may be needed until it is so."""

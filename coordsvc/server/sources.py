@@ -40,7 +40,7 @@ OTHER_VARIABLES: Final = frozenset(
 _INJECTED: Final = re.compile(
     r"COORDSVC(_\w+)?_(SERVICE_(HOST|PORT)(_\w+)?=.*|PORT_\d+_\w+=.*|PORT=(tcp|udp|sctp)://.*)"
 )
-"""What Kubernetes and container links put into the environment beside a service of this name."""
+"""What Kubernetes puts into the environment beside a service of this name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +87,7 @@ def _emptied(written: Choice, *, by: Choice) -> Iterator[str]:
     if written.text.strip() and not by.text.strip():
         yield (
             f"variable {by.origin} is empty, and would undo {by.option.name} of {written.origin}: "
-            f"unset it, or say {by.option.flag}= if that is meant"
+            "unset it, or take that out of the file"
         )
 
 

@@ -172,11 +172,12 @@ class DataFolder:
     def log_of_its_user(self) -> OsFiles:
         """Return the log so that after `sudo` the node's own user still has all its files.
 
-        That is the owner of the identity: the folder may be root's, and the user's by its group.
+        Parts of the folder may be root's, and the user's only by their group or mode.
         """
         if os.geteuid() != 0:
             return self.log
-        found = (self.path / _IDENTITY).stat()
+        parts = [(self.path / name).stat() for name in (_IDENTITY, _LOG, "")]
+        found = next((each for each in parts if each.st_uid), parts[0])
         return OsFiles(self.path / _LOG, owner=(found.st_uid, found.st_gid))
 
     def note_log(self) -> None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import msgpack
 import pytest
@@ -22,7 +23,6 @@ from coordsvc.replica.recover import recover
 from coordsvc.replica.vault import Vault
 from coordsvc.storage.inspection import examine_log
 from coordsvc.storage.layout import DataFolder
-from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog
 from tests.samples.later import take_snapshot
@@ -177,13 +177,14 @@ def test_the_log_of_one_that_would_decide_alone_is_not_cut(folder, voters, began
     assert ("force-new-cluster" in plan.says) != is_cut
 
 
+@pytest.mark.parametrize("owned", ["identity.json", "log", "."])
 @pytest.mark.parametrize("is_interrupted", [False, True])
 def test_after_sudo_what_a_cut_has_made_belongs_to_the_nodes_user(
-    folder, monkeypatch, is_interrupted
+    folder, monkeypatch, is_interrupted, owned
 ):
-    identity, given = folder.path / "identity.json", {}
+    its, given = folder.path / owned, {}
     if os.geteuid() == 0:
-        os.chown(identity, 1234, 1234)  # the folder stays root's, as a volume of Kubernetes does
+        os.chown(its, 1234, 1234)  # the rest stays root's, as a volume of Kubernetes does
 
     def crash(*_args, **_more):
         raise KeyboardInterrupt
@@ -197,7 +198,7 @@ def test_after_sudo_what_a_cut_has_made_belongs_to_the_nodes_user(
     report = inspect_folder(folder)
     with suppress(KeyboardInterrupt):
         mend(folder, report, plan_of(folder, report), now=NOW)
-    assert given[last.stat().st_ino] == identity.stat().st_uid
+    assert given[last.stat().st_ino] == its.stat().st_uid
 
 
 def test_the_term_of_entries_behind_the_damage_counts_where_their_hard_state_is_lost(folder):
@@ -223,7 +224,11 @@ def test_without_room_for_the_copy_nothing_is_begun(folder, monkeypatch, action)
     report = inspect_folder(folder)
     plan = plan_of(folder, report)
     assert plan.action is action
-    monkeypatch.setattr(OsFiles, "free_bytes", lambda _self: damaged.stat().st_size - 1)
+    disk = SimpleNamespace(total=2**30, used=0, free=damaged.stat().st_size - 1)
+    monkeypatch.setattr("shutil.disk_usage", lambda _path: disk)
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
     with pytest.raises(SetupError, match="Nothing was done: make room"):
         mend(folder, report, plan, now=NOW)
     assert not list(folder.path.glob("before-repair-*"))
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    assert mend(folder, report, plan, now=NOW).is_dir(), "root may use what is kept for it"

@@ -98,26 +98,29 @@ def test_a_working_cluster_is_stopped_only_where_it_stands_in_the_place_of_ours(
     assert raft.passive == is_stopped
 
 
+@pytest.mark.parametrize("voters", ["a", "ade"])
 @pytest.mark.parametrize(
-    ("voters", "index", "leader", "is_stopped"),
+    ("restores", "theirs", "leader", "is_stopped"),
     [
-        ("ade", REVISION_BUMP + 2, "d", True),
-        ("ade", 10, "a", True),
-        ("a", REVISION_BUMP + 2, "a", True),
-        ("ade", REVISION_BUMP + 2, None, False),
-        ("a", 10, "a", False),
+        (1, 0, "a", True),
+        (2, 1, "a", True),
+        (1, 0, None, False),
+        (0, 0, "a", False),
+        (1, 1, "a", False),
     ],
 )
-def test_a_cluster_that_works_stops_the_one_that_it_was_restored_from(
-    voters, index, leader, is_stopped
+def test_a_cluster_that_works_stops_only_one_that_it_may_have_been_restored_from(
+    voters, restores, theirs, leader, is_stopped
 ):
-    gate, ours = gate_of(Membership(tuple(voters), infos=(A,)), index)
+    """Any other has come to call because one of us has the address of its dead member."""
+    gate, ours = gate_of(Membership(tuple(voters), infos=(A,)), restores * REVISION_BUMP + 10)
     ours.leader = leader
     infos = MemberInfo("a", 7), MemberInfo("b", 8), MemberInfo("c", 9)
-    raft = Raft(Membership(("a", "b", "c"), infos=infos), 5)
+    raft = Raft(Membership(("a", "b", "c"), infos=infos), theirs * REVISION_BUMP + 5)
     old = Gate(infos[1], raft, SilentLogger())
     old.dismissed("a", gate.refusal_of(old.greeting()))
     assert raft.passive == is_stopped
+    assert ("If that restore was a mistake" in old.standing) == is_stopped
 
 
 def test_a_cluster_that_works_lets_no_foreign_folder_in_for_a_member_that_it_never_met():

@@ -17,12 +17,12 @@ export function verdict(cluster, checks) {
     return { level: "bad", word: "No leader", text, more: [...faults, ...notes] };
   }
   const voters = cluster.members.filter((one) => one.role !== "learner");
-  const silent = voters.filter((one) => one.up === false);
+  const silent = voters.filter((one) => !one.up); // also who has yet to answer a new leader
   if (cluster.view !== "leader") {
     const text = `${cluster.leader} leads, but ${cluster.node} cannot ask it how the others are.`;
     return { level: "care", word: "Not sure", text, more: [...faults, ...notes] };
   }
-  const late = voters.filter((one) => one.up !== false && one.lag > FAR_BEHIND);
+  const late = voters.filter((one) => one.up && one.lag > FAR_BEHIND);
   const missing = silent.length + late.length; // who is far behind can stand in for nobody yet
   const left = voters.length - silent.length - cluster.quorum;
   const spare = left < 0 ? left : Math.max(0, left - late.length);

@@ -123,10 +123,11 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         )
 
     disk = json.dumps("[+]leader ok\n[-]log the disk is slow\nnot ok\n")
-    well, less, none, slow, late = evaluated(
+    well, less, unknown, none, slow, late = evaluated(
         "verdict.js",
         f"it.verdict({cluster(True, True, True)}, '')",
         f"it.verdict({cluster(True, True, False)}, '')",
+        f"it.verdict({cluster(True, True, None)}, '')",
         f"it.verdict({cluster(True, None, None, leader=None, view='local')}, '')",
         f"it.verdict({cluster(True, True, True)}, {disk})",
         f"it.verdict({cluster(True, True, True, lag=20_000)}, '')",
@@ -140,6 +141,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         "2 of 3 members are up. If another fails, nothing can be changed.",
     )
     assert less["more"] == ["n3 has not been heard from for 3 s or more."]
+    assert (unknown["level"], unknown["text"]) == (less["level"], less["text"])
     assert none["level"] == "bad"
     assert (slow["level"], slow["more"]) == ("care", ["n1 is not ready: the disk is slow."])
     assert (late["level"], late["more"]) == ("care", ["n3 is 20,000 entries behind."])
