@@ -24,11 +24,16 @@ SYNC_S_MAX: Final = 0.1
 LOOP_LAG_S_MAX: Final = 0.1
 DISK_BUSY_S_MAX: Final = 10.0
 LAG_ENTRIES_MAX: Final = 10_000
+LAG_MS_MAX: Final = 3_000
+"""Writes that had to wait for a member so late would time out."""
 CLOCKS_APART_S_MAX: Final = 2.0
 """Clocks are read in whole seconds, so that less cannot be told."""
 FILES_SHARE_MAX: Final = 0.8
 CERTIFICATE_S_MIN: Final = 14 * 86_400.0
 
+_NO_RESERVE: Final = (
+    "Until it has caught up it is no reserve. Look at its disk, and at the way to it."
+)
 _LINE: Final = re.compile(r'(\w+)(?:\{(?:.*,)?le="([^"]+)"\})? (\S+)')
 _BUILD: Final = re.compile(r'coordsvc_build_info\{.*\bnode="([^"]*)".*\bversion="([^"]*)"')
 
@@ -150,15 +155,26 @@ def _leader(patient: Patient) -> Finding:
     return Finding(OK, f"{cluster['leader']} leads in term {cluster['term']}")
 
 
+def keeps_up(member: Fields) -> bool:
+    """Tell whether writes can count on a member: it answers, and confirms entries in time."""
+    return member["up"] is True and number(member.get("lag_ms") or 0) < LAG_MS_MAX
+
+
 def _majority(patient: Patient) -> Finding:
     voters = patient.members()
     down = ", ".join(str(row["id"]) for row in voters if row["up"] is not True)
     up = sum(row["up"] is True for row in voters)
-    spare = up - number(patient.cluster["quorum"])
+    late = ", ".join(str(row["id"]) for row in voters if row["up"] and not keeps_up(row))
+    spare = sum(map(keeps_up, voters)) - number(patient.cluster["quorum"])
     told = f"{up} of {len(voters)} that vote are up, and {max(0, spare)} of them may fail"
     if len(voters) == 1:
         advice = "Two more members would let it survive one: coordctl members add."
         return Finding(WARNING, "one member: what its disk loses is lost", advice)
+    if late:
+        told = f"{told}; {late}: over 3 s late" + (
+            ", and writes wait for that" if spare < 0 else ""
+        )
+        return Finding(FAULT if spare < 0 else WARNING, told, _NO_RESERVE)
     if down:
         return Finding(WARNING, told, f"Bring back {down} before another fails.")
     if len(voters) % 2 == 0:
@@ -182,7 +198,7 @@ def _behind(patient: Patient) -> Finding:
         return Finding(
             WARNING,
             f"{', '.join(behind)}: over {LAG_ENTRIES_MAX:,} entries late",
-            "Until it has caught up it is no reserve. Look at its disk, and at the way to it.",
+            _NO_RESERVE,
         )
     return Finding(OK, "none is far behind the leader")
 

@@ -12,6 +12,7 @@ import click
 
 from coordsvc.cli import output
 from coordsvc.cli.answers import Fields, number
+from coordsvc.cli.checkup import keeps_up
 from coordsvc.cli.cluster import NODE_WAIT_S
 from coordsvc.cli.shared import CtlGroup, Failure, Shared, parameters, shared
 from coordsvc.cli.web import fetch
@@ -84,8 +85,10 @@ def _spare(cluster: Fields) -> str:
     if cluster.get("view") != "leader":
         return "no leader can be asked"
     rows = cast("list[Fields]", cluster["members"])
-    up = sum(row["up"] is True for row in rows if row["role"] != "learner")
-    return f"up {up}  may lose {max(0, up - number(cluster['quorum']))}"
+    up = [row for row in rows if row["up"] is True and row["role"] != "learner"]
+    late = [str(row["id"]) for row in up if not keeps_up(row)]
+    spare = max(0, len(up) - len(late) - number(cluster["quorum"]))
+    return f"up {len(up)}{'  late ' + ','.join(late) if late else ''}  may lose {spare}"
 
 
 @click.command(params=parameters())

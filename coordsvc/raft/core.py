@@ -114,6 +114,7 @@ class Core:
         "actor",
         "chance",
         "commit",
+        "commit_heard",
         "election_deadline",
         "leader",
         "log",
@@ -159,6 +160,8 @@ class Core:
         """The newest snapshot on this disk."""
         self.log = RaftLog(snapshot.index, snapshot.term, snapshot.stamp_ms, recovered.entries)
         self.commit: Index = snapshot.index
+        self.commit_heard: Index = 0
+        """That of the leader by its last append, which may lie behind the end of this log."""
         self.members = Members(snapshot.members_since, snapshot.membership)
         self._note_memberships(snapshot.index + 1, recovered.entries)
         self.out = Ready()

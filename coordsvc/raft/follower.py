@@ -167,6 +167,7 @@ class Follower:
         if entries and entries[-1][0] > request.term:
             core.logger.error("raft.append_from_the_future", sender=sender, term=request.term)
             return
+        core.commit_heard = request.commit
         last = base + len(entries)
         if base < core.commit:  # What is committed is the same everywhere.
             self._require_same_past(sender, entries[: core.commit - base])

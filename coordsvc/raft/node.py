@@ -140,6 +140,11 @@ class RaftNode:
         return self._core.commit
 
     @property
+    def commit_known(self) -> Index:
+        """As `commit`, but also what a leader says is decided and has yet to come here."""
+        return max(self._core.commit, self._core.commit_heard)
+
+    @property
     def first_index(self) -> Index:
         """The first entry that `entries` can give."""
         return self._core.log.base_index + 1
@@ -198,6 +203,11 @@ class RaftNode:
     def term_at(self, index: Index) -> Term:
         """Return the term at an index in `first_index - 1` .. `last_index`."""
         return self._core.log.term_at(index)
+
+    def stamp_behind(self, index: Index) -> Millis | None:
+        """Return the stamp of the next entry, or of the oldest known; None behind the last."""
+        log = self._core.log
+        return log.stamp_at(max(index + 1, log.base_index)) if index < log.last_index else None
 
     def membership_at(self, index: Index) -> tuple[Index, Membership]:
         """Return the last membership up to `index`, or else the snapshot's, and where it stands."""

@@ -77,6 +77,7 @@ class Turning:
         self.stopping = False
         self.leader_changes = 0
         """How often this replica has learnt of a new leader."""
+        self._led_term: Term = 0
         self._chance, self._log = chance, log
         self.decided: Index = recovered.raft.snapshot.index
         """The revision that the state will reach without another word from anybody."""
@@ -240,7 +241,9 @@ class Turning:
 
     def _on_leadership(self, leader: NodeId | None, term: Term, now: Millis) -> None:
         if leader is not None:
-            self.leader_changes += 1
+            if term != self._led_term:  # or it is the same one, found again
+                self.leader_changes += 1
+            self._led_term = term
             self._leader_known_at = now
         self._proposals.clear()
         self.health.comparing.break_off()

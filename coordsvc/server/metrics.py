@@ -23,6 +23,7 @@ from coordsvc import __version__
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper.numbers import ERROR_NAMES, OP_NAMES
 from coordsvc.server.counters import BOUNDS_S, Histogram
+from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server
 
 PREFIX: Final = "coordsvc_"
@@ -235,6 +236,11 @@ class ServerCollector(Collector):
             "Decided entries that a peer has not confirmed; on the leader.",
             labels=["peer"],
         )
+        up = GaugeMetricFamily(
+            PREFIX + "raft_peer_up",
+            "Whether a peer has answered within 3 s; on the leader.",
+            labels=["peer"],
+        )
         for peer in server.book.others():
             seconds = server.links.round_trip_s(peer)
             if seconds is not None:
@@ -242,8 +248,10 @@ class ServerCollector(Collector):
         raft = server.replica.raft
         for peer, view in raft.peers().items() if server.replica.leading else ():
             lag.add_metric([peer], max(0, raft.commit - view.match))
+            up.add_metric([peer], view.is_up(monotonic_ms()) is True)
         yield round_trip
         yield lag
+        yield up
 
 
 def _histogram(name: str, text: str, histogram: Histogram) -> HistogramMetricFamily:

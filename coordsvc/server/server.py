@@ -35,7 +35,7 @@ from coordsvc.server.collector import Collector
 from coordsvc.server.config import Settings
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk_room import RoomWatch
-from coordsvc.server.driver import Driver, monotonic_ms
+from coordsvc.server.driver import Driver, monotonic_ms, wall_ms
 from coordsvc.server.peers import PeerLinks
 from coordsvc.server.quotas import QuotaWatch
 from coordsvc.state.queries import Pages
@@ -182,6 +182,12 @@ class Server:
             clients=str(settings.client_address),
             peers=str(settings.peer_address),
         )
+
+    def cluster_ms(self) -> int:
+        """Return the time by which entries are stamped, in ms since 1970."""
+        replica = self.replica
+        applied_ms = replica.machine.time_ms
+        return replica.cluster_time.read(monotonic_ms(), wall_ms(), applied_ms, replica.leading)
 
     def request_stop(self) -> None:
         """Have `stopped` come true; the process is to end cleanly."""

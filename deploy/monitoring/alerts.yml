@@ -14,13 +14,33 @@ groups:
 
       - alert: CoordsvcNoMajority
         expr: >-
-          count(up{job="coordsvc"} == 1) < max(coordsvc_raft_quorum_size{job="coordsvc"})
-          or absent(up{job="coordsvc"} == 1)
+          count(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_learner{job="coordsvc"} == 1)
+          < max(coordsvc_raft_quorum_size{job="coordsvc"})
+          or absent(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_learner{job="coordsvc"} == 1)
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: Fewer nodes are up than a majority needs
           action: Nothing is written and no lock can be had until a majority is up again.
+
+      - alert: CoordsvcWritesWait
+        expr: >-
+          coordsvc_raft_is_leader{job="coordsvc"} == 1
+          and coordsvc_raft_last_index{job="coordsvc"} > coordsvc_raft_commit_index{job="coordsvc"}
+          and changes(coordsvc_raft_commit_index{job="coordsvc"}[2m]) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} leads, but nothing is decided"
+          action: Too few members confirm its entries. `coordctl doctor` says which; look at their disks and links.
+
+      - alert: CoordsvcMemberSilent
+        expr: coordsvc_raft_peer_up{job="coordsvc"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} does not answer the leader"
+          action: It is down, cut off or turned away. Bring it back before another fails.
 
       - alert: CoordsvcNoLeader
         expr: max(coordsvc_raft_has_leader{job="coordsvc"}) == 0

@@ -27,3 +27,34 @@ tests:
         exp_samples:
           - {labels: '{alertname="CoordsvcNodeDown", severity="warning"}', value: 3}
           - {labels: '{alertname="CoordsvcNoMajority", severity="critical"}', value: 1}
+  - name: a learner is no part of a majority, be one voter left or none
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coordsvc", instance="n1"}', values: 1x9 0x10}
+      - {series: 'up{job="coordsvc", instance="n4"}', values: 1x20}
+      - {series: 'coordsvc_raft_is_learner{job="coordsvc", instance="n1"}', values: 0x9 stale}
+      - {series: 'coordsvc_raft_is_learner{job="coordsvc", instance="n4"}', values: 1x20}
+      - {series: 'coordsvc_raft_quorum_size{job="coordsvc", instance="n4"}', values: 2x20}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: &critical count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
+        exp_samples: [{labels: '{alertname="CoordsvcNoMajority"}', value: 1}]
+      - eval_time: 15m
+        expr: *critical
+        exp_samples: [{labels: '{alertname="CoordsvcNoMajority"}', value: 1}]
+  - name: a leader that is busy, then idle, then waits for a follower while the other is silent
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coordsvc", instance="n1"}', values: 1x20}
+      - {series: 'coordsvc_raft_is_leader{job="coordsvc", instance="n1"}', values: 1x20}
+      - {series: 'coordsvc_raft_commit_index{job="coordsvc", instance="n1"}', values: 0+10x5 60x14}
+      - {series: 'coordsvc_raft_last_index{job="coordsvc", instance="n1"}', values: 1+10x5 60x6 61x7}
+      - {series: 'coordsvc_raft_peer_up{job="coordsvc", instance="n1", peer="n2"}', values: 1x12 0x7}
+    promql_expr_test:
+      - {eval_time: 5m, expr: ALERTS, exp_samples: []}
+      - {eval_time: 12m, expr: ALERTS, exp_samples: []}
+      - eval_time: 18m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CoordsvcWritesWait", severity="critical"}', value: 1}
+          - {labels: '{alertname="CoordsvcMemberSilent", severity="warning"}', value: 1}

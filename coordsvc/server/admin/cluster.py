@@ -170,9 +170,17 @@ class Cluster:
             "replaces": each.info.replaces or None,
             "applied": reached,
             "lag": None if reached is None else max(0, raft.commit - reached),
+            "lag_ms": 0 if own and server.replica.leading else self._lag_ms(view),
             "rtt_ms": None if round_trip_s is None else round(round_trip_s * 1000, 3),
             "up": True if own else _is_up(view),
         }
+
+    def _lag_ms(self, view: PeerView | None) -> int | None:
+        """Return the age of the oldest entry that a follower has not confirmed, decided or not."""
+        if view is None:
+            return None
+        stamp_ms = self._server.replica.raft.stamp_behind(view.match)
+        return 0 if stamp_ms is None else max(0, self._server.cluster_ms() - stamp_ms)
 
 
 def _role(each: MemberView, leader: NodeId | None) -> str:

@@ -116,7 +116,7 @@ class Health:
         if not self._has_caught_up:  # or a rolling update would go on to the next node
             return "has not caught up since its start"
         replica = self._server.replica
-        behind = replica.raft.commit - replica.applied
+        behind = replica.raft.commit_known - replica.applied
         return "" if behind <= APPLIED_LAG_MAX else f"{behind} decided entries are to be applied"
 
     def _state(self) -> str:

@@ -23,7 +23,6 @@ from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.admin.relay import Relay
 from coordsvc.server.admin.sessions import Sessions
 from coordsvc.server.admin.tree import Tree
-from coordsvc.server.driver import monotonic_ms, wall_ms
 from coordsvc.server.local import Local
 from coordsvc.server.overview import Overview
 from coordsvc.server.server import Server
@@ -126,7 +125,4 @@ class AdminSite:
         response.headers.setdefault("X-Coordsvc-Revision", str(replica.applied))
         response.headers.setdefault("X-Coordsvc-Term", str(replica.raft.term))
         response.headers.setdefault("X-Coordsvc-Leader", replica.raft.leader or "")
-        time_ms = replica.cluster_time.read(
-            monotonic_ms(), wall_ms(), replica.machine.time_ms, replica.leading
-        )
-        response.headers.setdefault("X-Coordsvc-Time", str(time_ms))
+        response.headers.setdefault("X-Coordsvc-Time", str(self._server.cluster_ms()))

@@ -82,6 +82,15 @@ def test_a_member_that_is_down_is_to_be_brought_back():
     assert "n2" in found(examined, "majority").advice
 
 
+def test_a_member_that_answers_and_confirms_nothing_is_no_reserve():
+    def with_others(**told):
+        return patient(members=[member("n1"), member("n2", **told), member("n3", lag_ms=3_000)])
+
+    assert wrong(with_others(lag_ms=2_999)) == {"majority": WARNING}
+    assert "0 of them may fail; n3: over 3 s late" in found(with_others(), "majority").text
+    assert wrong(with_others(up=False)) == wrong(with_others(lag_ms=9_000)) == {"majority": FAULT}
+
+
 def test_one_and_four_members_are_not_the_best_numbers():
     alone = patient(members=[member("n1")], quorum=1)
     four = patient(members=[member(name) for name in (*NODES, "n4")], quorum=3)

@@ -39,6 +39,13 @@ def test_who_is_down_cannot_be_lost_again(ctl, monkeypatch, up, may_lose):
     assert ctl("members").stderr.endswith(f"  may lose {may_lose}\n")
 
 
+def test_who_is_late_cannot_stand_in_for_another(ctl, monkeypatch):
+    lags = {"n1": 0, "n2": 2_999, "n3": 3_000}
+    rows = [{"id": name, "role": "follower", "up": True, "lag_ms": lags[name]} for name in lags]
+    monkeypatch.setattr(members, "fetch", lambda *_asked: CLUSTER | {"members": rows})
+    assert ctl("members").stderr.endswith("  up 3  late n3  may lose 0\n")
+
+
 def test_without_a_leader_nobody_knows_who_is_up(ctl, monkeypatch):
     monkeypatch.setattr(members, "fetch", lambda *_asked: CLUSTER | {"view": "local"})
     assert ctl("members").stderr == "term 7  quorum 2  no leader can be asked\n"

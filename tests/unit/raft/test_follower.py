@@ -346,3 +346,11 @@ def test_who_has_committed_what_its_leader_has_not_stops_and_acknowledges_nothin
     assert node.last_index == 4, "the same past, told again, is none of that"
     with pytest.raises(CorruptData, match="n2 has not all that is committed here, up to 3"):
         node.step("n2", AppendRequest(3, 2, 1, 2, [entry(3)]), LATE)
+
+
+def test_it_knows_how_far_the_leader_has_decided_beyond_its_own_log() -> None:
+    node = node_of(term=1)
+    node.step("n2", AppendRequest(1, 0, 0, 20_000, [entry(1)]), LATE)
+    assert (node.commit, node.commit_known) == (1, 20_000)
+    node.step("n2", AppendRequest(1, 1, 1, 1, []), LATE)
+    assert node.commit_known == node.commit

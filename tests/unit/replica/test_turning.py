@@ -170,3 +170,18 @@ def test_things_are_done_in_time_by_one_tick_and_not_by_many(cluster):
     cluster.advance(1_000)
     assert "/t" not in cluster[cluster.leader].machine.tree.nodes
     assert cluster[cluster.leader].applied <= before + 2
+
+
+def test_a_leader_that_is_found_again_is_no_new_one(cluster):
+    follower = cluster.followers[0]
+    before = cluster[follower].leader_changes
+    cluster.isolate(follower)
+    cluster.advance(5_000)
+    assert cluster[follower].raft.leader is None
+    cluster.rejoin(follower)
+    cluster.advance(1_000)
+    assert cluster[follower].raft.leader == cluster.leader
+    assert cluster[follower].leader_changes == before == 1
+    assert cluster[cluster.leader].hand_over(cluster.now, follower)
+    cluster.advance(500)
+    assert cluster[follower].leader_changes == 2

@@ -51,6 +51,9 @@ async def test_the_leader_knows_how_far_its_peers_are(node, families, monkeypatc
     seen = families()
     [lag] = seen[PREFIX + "raft_peer_lag_entries"].samples
     assert (lag.labels, lag.value) == ({"peer": "n2"}, 1)
+    assert [(each.labels, each.value) for each in seen[PREFIX + "raft_peer_up"].samples] == [
+        ({"peer": "n2"}, 0)
+    ]
     [round_trip] = seen[PREFIX + "raft_peer_rtt_seconds"].samples
     assert (round_trip.labels, round_trip.value) == ({"peer": "n2"}, 0.5)
 

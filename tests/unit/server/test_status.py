@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from coordsvc.server.status import native_status
 from coordsvc.state import versions
+from coordsvc.watch.paths import DATA
 
 
 async def test_it_tells_where_it_stands(node):
@@ -18,3 +19,10 @@ async def test_it_tells_where_it_stands(node):
     assert (told["state_version"], told["upgrade_waits_for"]) == (versions.NEWEST, [])
     node.server.replica.measured(0)
     assert "n1" in dict(native_status(node.server))["disk_alarm"]
+
+
+async def test_watches_of_zookeeper_clients_count_too(node):
+    listener, watches = object(), node.server.replica.watches
+    watches.paths.add(listener, "/a", DATA)
+    assert dict(native_status(node.server))["watches"] == 1
+    watches.remove_listener(listener)

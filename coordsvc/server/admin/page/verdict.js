@@ -3,6 +3,7 @@
 import { count, counted } from "./format.js";
 
 const FAR_BEHIND = 10_000; // entries: from there on a node says itself that it is not ready
+const LATE_MS = 3_000; // writes that had to wait for a member so late would time out
 
 /** Return {level, word, text, more}: one sentence on the whole, and one for each thing to know.
  *
@@ -22,7 +23,7 @@ export function verdict(cluster, checks) {
     const text = `${cluster.leader} leads, but ${cluster.node} cannot ask it how the others are.`;
     return { level: "care", word: "Not sure", text, more: [...faults, ...notes] };
   }
-  const late = voters.filter((one) => one.up && one.lag > FAR_BEHIND);
+  const late = voters.filter((one) => one.up && (one.lag > FAR_BEHIND || one.lag_ms >= LATE_MS));
   const missing = silent.length + late.length; // who is far behind can stand in for nobody yet
   const left = voters.length - silent.length - cluster.quorum;
   const spare = left < 0 ? left : Math.max(0, left - late.length);
@@ -51,6 +52,8 @@ function notesOn(member) {
   if (member.up === false) notes.push(`${member.id} has not been heard from for 3 s or more.`);
   else if (member.lag > FAR_BEHIND) {
     notes.push(`${member.id} is ${counted(member.lag, "entry", "entries")} behind.`);
+  } else if (member.up && member.lag_ms >= LATE_MS) {
+    notes.push(`${member.id} has not confirmed what was written 3 s or more ago.`);
   }
   if (member.joins) {
     const place = member.replaces ? ` in the place of ${member.replaces}` : "";

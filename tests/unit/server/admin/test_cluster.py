@@ -6,6 +6,9 @@ import time
 
 import pytest
 
+from coordsvc.raft.node import PeerView
+from coordsvc.server.admin.cluster import Cluster
+
 
 async def test_a_node_alone_is_its_own_cluster(node):
     status, seen = await node.get("/v1/cluster")
@@ -53,3 +56,20 @@ async def test_every_answer_tells_the_time_that_stamps_are_made_with(node):
     response = await node.http.get("/livez")
     ahead_ms = int(response.headers["X-Coordsvc-Time"]) - time.time() * 1000
     assert ahead_ms == pytest.approx(hour_ms, rel=0.1)
+
+
+async def test_a_follower_is_as_late_as_the_first_entry_that_it_has_not_confirmed(
+    node, monkeypatch
+):
+    await node.create("/a", b"")
+    server = node.server
+    raft = server.replica.raft
+    monkeypatch.setattr(server, "cluster_ms", lambda: raft.last_stamp_ms + 5_000)
+    pages = Cluster(server, None, None)
+    lags = [
+        pages._lag_ms(PeerView("replicate", match, match + 1, 0, 0))
+        for match in (raft.last_index, raft.last_index - 1, 0)
+    ]
+    assert lags[:2] == [0, 5_000]
+    assert lags[2] >= 5_000
+    assert (await node.get("/v1/cluster"))[1]["members"][0]["lag_ms"] == 0

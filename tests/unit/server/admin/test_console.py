@@ -112,9 +112,9 @@ def test_a_path_survives_addresses_and_shells(evaluated):
 
 
 def test_the_verdict_counts_who_may_fail(evaluated):
-    def cluster(*up, leader="n1", view="leader", lag=0):
+    def cluster(*up, leader="n1", view="leader", **last):
         members = [
-            {"id": f"n{n}", "role": "follower", "up": one, "lag": lag if n == 3 else 0}
+            {"id": f"n{n}", "role": "follower", "up": one, "lag": 0} | (last if n == 3 else {})
             for n, one in enumerate(up, 1)
         ]
         quorum = len(up) // 2 + 1
@@ -123,7 +123,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         )
 
     disk = json.dumps("[+]leader ok\n[-]log the disk is slow\nnot ok\n")
-    well, less, unknown, none, slow, late = evaluated(
+    well, less, unknown, none, slow, late, stuck = evaluated(
         "verdict.js",
         f"it.verdict({cluster(True, True, True)}, '')",
         f"it.verdict({cluster(True, True, False)}, '')",
@@ -131,6 +131,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         f"it.verdict({cluster(True, None, None, leader=None, view='local')}, '')",
         f"it.verdict({cluster(True, True, True)}, {disk})",
         f"it.verdict({cluster(True, True, True, lag=20_000)}, '')",
+        f"it.verdict({cluster(True, True, True, lag_ms=3_000)}, '')",
     )
     assert (well["level"], well["text"]) == (
         "well",
@@ -145,6 +146,8 @@ def test_the_verdict_counts_who_may_fail(evaluated):
     assert none["level"] == "bad"
     assert (slow["level"], slow["more"]) == ("care", ["n1 is not ready: the disk is slow."])
     assert (late["level"], late["more"]) == ("care", ["n3 is 20,000 entries behind."])
+    assert stuck["more"] == ["n3 has not confirmed what was written 3 s or more ago."]
+    assert stuck["text"] == late["text"]
     assert late["text"] == "All 3 members are up. If another fails, nothing can be changed."
 
 

@@ -80,7 +80,7 @@ async def test_a_node_without_a_leader_is_not_ready(node, monkeypatch):
 
 async def test_a_node_that_is_far_behind_is_not_ready(node, monkeypatch):
     assert await text_of(node, "/readyz") == (200, "ok\n")
-    monkeypatch.setattr(type(node.server.replica.raft), "commit", 1_000_000)
+    monkeypatch.setattr(type(node.server.replica.raft), "commit_known", 1_000_000)
     status, text = await text_of(node, "/readyz")
     assert status == 503
     assert "[-]applied" in text
