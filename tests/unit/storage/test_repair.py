@@ -49,6 +49,16 @@ def examine(files):
     return examine_log(files, salt=SALT)
 
 
+def cut_until(files, offset, step, *, then):
+    """Cut the first segment; if that takes `step` steps of the disk, stop there, and `then`."""
+    files.stop_at = files.steps + step
+    try:
+        cut(files, SimFiles(random.Random(3)), offset, 1)
+    except PowerLoss:
+        then()
+    files.stop_at = None
+
+
 def test_a_cut_ends_the_log_where_the_damage_began_and_keeps_the_rest():
     files, kept = log_of(), SimFiles(random.Random(2))
     second = segment.name_of(2)
@@ -162,12 +172,7 @@ def test_the_new_state_does_not_fill_the_place_of_an_old_one_and_join_what_is_be
     wal.close()
     spoil(files, segment.name_of(1), 130)
     (damage,) = examine(files).damage
-    files.stop_at = files.steps + step
-    try:
-        cut(files, SimFiles(random.Random(3)), damage.offset, 1)
-    except PowerLoss:
-        files.crash()
-    files.stop_at = None
+    cut_until(files, damage.offset, step, then=files.crash)
     assert examine(files).damage or examine(files).log.state == b"new state"
 
 
@@ -181,12 +186,7 @@ def test_a_crash_in_a_cut_does_not_take_away_the_only_sign_of_damage(seed, step)
     wal.save_state(b"voted")
     wal.close()
     spoil(files, segment.name_of(1), 481)
-    files.stop_at = files.steps + step
-    try:
-        cut(files, SimFiles(random.Random(3)), 440, 1)
-    except PowerLoss:
-        files.crash()
-    files.stop_at = None
+    cut_until(files, 440, step, then=files.crash)
     assert examine(files).damage or examine(files).log.state == b"new state"
 
 
@@ -227,11 +227,6 @@ def test_what_a_cut_has_yet_to_remove_does_not_pass_for_the_end_of_the_log(step)
     spoil(files, second.name, second.used_bytes + 8)
     spoil(files, first.name, first.used_bytes - 16)
     (damage,) = examine(files).damage
-    files.stop_at = files.steps + step
-    try:
-        cut(files, SimFiles(random.Random(3)), damage.offset, 1)
-    except PowerLoss:
-        files.restart()
-    files.stop_at = None
+    cut_until(files, damage.offset, step, then=files.restart)
     after = examine(files)
     assert after.damage or after.log.last_index == 3 or after.log.state == b"new state"
