@@ -104,7 +104,7 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
     (
         "watches",
         "Watches of this node's clients.",
-        lambda s: len(s.replica.watches) + len(s.replica.watches.paths),
+        lambda s: s.replica.watches.total(),
     ),
     ("client_connections", "Open client connections.", lambda s: s.counters.client_connections),
     (

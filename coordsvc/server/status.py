@@ -32,7 +32,7 @@ def native_status(server: Server) -> Value:
         ["nodes", len(machine.tree)],
         ["sessions", len(machine.sessions.by_id)],
         ["locks", len(machine.locks.by_path)],
-        ["watches", len(replica.watches) + len(replica.watches.paths)],
+        ["watches", replica.watches.total()],
         ["connections", server.counters.client_connections],
         ["pending", replica.desk.pending_count()],
         ["log_bytes", server.wal.bytes_on_disk],

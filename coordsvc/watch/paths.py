@@ -170,6 +170,10 @@ class Watches(WatchTable[L]):
         super().__init__()
         self.paths: PathWatches[L] = PathWatches()
 
+    def total(self) -> int:
+        """Return how many there are of both kinds."""
+        return len(self) + len(self.paths)
+
     def remove_listener(self, listener: L) -> list[int]:
         """Forget all watches of a listener; return the ids of the native ones."""
         self.paths.remove_listener(listener)

@@ -136,7 +136,7 @@ class Overview:
             "num_alive_connections": server.connections,
             "outstanding_requests": server.outstanding,
             "znode_count": server.node_count,
-            "watch_count": len(self._replica.watches) + len(self._replica.watches.paths),
+            "watch_count": self._replica.watches.total(),
             "ephemerals_count": sum(len(s.ephemerals) for s in machine.sessions.by_id.values()),
             "approximate_data_size": self.data_size.of(machine),
             "open_file_descriptor_count": _open_files(),
