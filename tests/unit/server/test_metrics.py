@@ -8,6 +8,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.raft.node import PeerView
 from coordsvc.server.counters import BOUNDS_S
+from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.metrics import COUNTERS, GAUGES, HISTOGRAMS, PREFIX, ServerCollector
 
 
@@ -81,3 +82,14 @@ async def test_requests_are_counted_by_operation_and_failures_by_code(node, fami
         ("zookeeper", "no_auth"): 2,
         ("zookeeper", "system_error"): 1,
     }
+
+
+async def test_a_peer_is_up_only_if_it_has_answered_lately(node, families, monkeypatch):
+    now = monotonic_ms()
+    views = {
+        "n2": PeerView("replicate", 1, 2, 0, now + 60_000),  # however slow this test is
+        "n3": PeerView("probe", 0, 2, 0, now + 60_000, has_answered=False),
+    }
+    monkeypatch.setattr(type(node.server.replica.raft), "peers", lambda _self: views)
+    samples = families()[PREFIX + "raft_peer_up"].samples
+    assert {each.labels["peer"]: each.value for each in samples} == {"n2": 1, "n3": 0}
