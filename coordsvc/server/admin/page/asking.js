@@ -1,12 +1,20 @@
 /** Questions to the node that this page came from, and orders. */
 
 const PATIENCE_MS = 8_000; // the node itself gives up after 5 s
+const KEPT_MS = 10_000;
+const FITS_A_HEADER = /^[ -~\u00a0-\u00ff]*$/;
 
 /** What every answer says beside itself. */
 export const seen = {
   revision: -1, // up to which the node has applied
   ahead: 0, // ms, of the cluster's time before this machine's
 };
+
+/** Return what stays the same for as long as an answer may be shown without asking again.
+ *
+ * The revision alone will not do: a cluster that was made anew may stand at the same one.
+ */
+export const freshness = () => `${seen.revision} ${Math.floor(Date.now() / KEPT_MS)}`;
 
 let token = "";
 
@@ -24,6 +32,11 @@ export async function ask(place) {
   return jsonOf(await send(`${place}${mark}consistency=stale`, {}));
 }
 
+/** Return the JSON of what holds now: the node first has all that its leader has decided. */
+export async function askLatest(place) {
+  return jsonOf(await send(place, {}));
+}
+
 /** Return lines of text, whatever the status: that of a node that is not ready says why. */
 export async function askText(place) {
   return (await send(place, {})).text();
@@ -31,6 +44,7 @@ export async function askText(place) {
 
 /** Have the node change something. The token goes along once one was given. */
 export async function order(method, place, body) {
+  if (!FITS_A_HEADER.test(token)) throw new Refusal(401, "no token has such characters");
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   return jsonOf(await send(place, { method, headers, body: JSON.stringify(body) }));
 }

@@ -1,6 +1,6 @@
 /** The latest changes to the tree. */
 
-import { ask, now, seen } from "./asking.js";
+import { ask, freshness, now } from "./asking.js";
 import { h, render } from "./dom.js";
 import { duration } from "./format.js";
 import { linkTo } from "./places.js";
@@ -10,7 +10,7 @@ import { visible } from "./values.js";
 const SHOWN = 50;
 
 const panel = document.querySelector("#changes .content");
-let [changes, revision] = [[], -1];
+let [changes, shownAt] = [[], null];
 
 /** Show them, from now on. */
 export function showChanges() {
@@ -18,10 +18,10 @@ export function showChanges() {
 }
 
 async function look() {
-  if (seen.revision !== revision || revision < 0) {
-    const asked = seen.revision;
+  const asked = freshness();
+  if (asked !== shownAt) {
     ({ changes } = await ask(`v1/changes?limit=${SHOWN}`));
-    revision = asked;
+    shownAt = asked;
   }
   render(
     panel,

@@ -17,7 +17,8 @@ let timer = 0;
 export function offerTheWay() {
   form.onsubmit = (event) => {
     event.preventDefault();
-    location.hash = linkTo(normal(field.value));
+    const isOffered = [...places.options].some((one) => one.value === field.value);
+    location.hash = linkTo(normal(isOffered ? field.value : field.value.trim()));
   };
   field.oninput = () => {
     clearTimeout(timer);

@@ -1,7 +1,7 @@
 /** Locks: who holds each, with which token and for how long, and who waits in which order. */
 
 import { confirm } from "./asked.js";
-import { Refusal, ask, now, seen } from "./asking.js";
+import { Refusal, ask, askLatest, freshness, now } from "./asking.js";
 import { ctl } from "./ctl.js";
 import { h, render } from "./dom.js";
 import { NONE, count, counted, duration } from "./format.js";
@@ -15,7 +15,7 @@ const WAITERS_SHOWN = 5; // of each lock, until all are asked for
 const panel = document.querySelector("#locks .content");
 const open = new Set();
 let limit = PAGE;
-let [answer, revision] = [null, -1];
+let [answer, shownAt] = [null, null];
 let lookAgain = () => {};
 
 /** Show the locks, from now on. */
@@ -24,10 +24,10 @@ export function showLocks() {
 }
 
 async function look() {
-  if (seen.revision !== revision || revision < 0) {
-    const asked = seen.revision; // the answer may be newer, and is then asked for once more
+  const asked = freshness(); // the answer may be newer, and is then asked for once more
+  if (asked !== shownAt) {
     answer = await ask(`v1/locks?limit=${limit}`);
-    revision = asked;
+    shownAt = asked;
   }
   show();
 }
@@ -50,7 +50,7 @@ function show() {
 
 function showMore() {
   limit += PAGE;
-  revision = -1;
+  shownAt = null;
   lookAgain();
 }
 
@@ -136,7 +136,7 @@ function askToBreak({ path, holders, waiters }) {
 
 /** See that nobody else is met: while a person reads, a lock may go to the next. */
 async function checkHolders(path, expected) {
-  const { holders } = await ask(at("locks", path));
+  const { holders } = await askLatest(at("locks", path));
   const tokens = (claims) => String(claims.map((one) => one.token));
   if (tokens(holders) !== tokens(expected)) {
     throw new Refusal(409, "by now it is not held as you have seen it; close this and look again");

@@ -1,6 +1,6 @@
 /** One node: its data as text, JSON or bytes, and its numbers. */
 
-import { ask, now, seen } from "./asking.js";
+import { ask, freshness, now } from "./asking.js";
 import { commandLine, ctl } from "./ctl.js";
 import { fact, h, render } from "./dom.js";
 import { count, duration, moment, size } from "./format.js";
@@ -14,7 +14,7 @@ const title = document.querySelector("#node-title");
 const panel = document.querySelector("#node-view .content");
 let path = "/";
 let node = null; // the last answer, with its data
-let revision = -1;
+let shownAt = null;
 let wanted = null; // the form that was asked for; null: what fits
 let lookAgain = () => {};
 
@@ -25,17 +25,18 @@ export function showNode() {
 
 /** Show another node. */
 export function turnTo(other) {
-  [path, node, revision, wanted] = [other, null, -1, null];
+  if (other !== path) render(panel); // its answer may take long: nothing of the last is its own
+  [path, node, shownAt, wanted] = [other, null, null, null];
   showPath();
   lookAgain();
 }
 
 async function look() {
-  const [place, asked] = [path, seen.revision];
-  if (asked !== revision || asked < 0) {
+  const [place, asked] = [path, freshness()];
+  if (asked !== shownAt) {
     const next = await latest(place);
     if (place !== path) return; // another was chosen meanwhile
-    [node, revision] = [next, asked];
+    [node, shownAt] = [next, asked];
   }
   show();
 }
@@ -44,7 +45,8 @@ async function look() {
 async function latest(place) {
   try {
     const fresh = await ask(at("tree", place));
-    const isSame = node?.path === place && node.stat.mzxid === fresh.stat.mzxid;
+    const set = ({ stat }) => `${stat.mzxid} ${stat.mtime}`; // a new cluster counts anew
+    const isSame = node?.path === place && set(node) === set(fresh);
     return isSame ? { ...node, ...fresh } : await ask(`${at("tree", place)}?data`);
   } catch (refusal) {
     if (refusal.status === 404) return null;

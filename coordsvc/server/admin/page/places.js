@@ -14,8 +14,8 @@ export function pathIn(hash) {
   }
 }
 
-/** Return a path as typed by a person with one slash in front and none behind. */
-export const normal = (text) => `/${text.trim().replace(/^\/+|\/+$/g, "")}`;
+/** Return a path with one slash in front and none behind. Spaces are part of a name. */
+export const normal = (text) => `/${text.replace(/^\/+|\/+$/g, "")}`;
 
 /** Return the address at which the server answers about a node: `room` is tree, node or locks. */
 export const at = (room, path) => `v1/${room}${path === "/" ? "" : encoded(path)}`;

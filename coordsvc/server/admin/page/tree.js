@@ -1,6 +1,6 @@
 /** The tree: a folder is asked for when it is opened, and a page at a time. */
 
-import { ask, seen } from "./asking.js";
+import { ask, freshness } from "./asking.js";
 import { h, render } from "./dom.js";
 import { count, counted, size } from "./format.js";
 import { above, at, parentOf } from "./places.js";
@@ -12,7 +12,7 @@ const REST_MS = 0.2; // for each node in a folder: the server looks at all of th
 
 const tree = document.querySelector("#tree [role=tree]");
 const open = new Set(["/"]);
-const folders = new Map(); // path: {children, next, limit, revision, restsUntil}
+const folders = new Map(); // path: {children, next, limit, shownAt, restsUntil}
 let chosen = "/";
 let choose = () => {};
 let entry = "/"; // the one item that the key Tab leads to
@@ -39,16 +39,16 @@ export function reveal(path) {
 }
 
 async function look() {
-  const { revision } = seen;
+  const asked = freshness();
   for (const path of open) {
     const known = folders.get(path);
-    const isOld = known?.revision !== revision && !(Date.now() < known?.restsUntil);
-    if (isOld) await load(path, revision);
+    const isOld = known?.shownAt !== asked && !(Date.now() < known?.restsUntil);
+    if (isOld) await load(path, asked);
   }
   show();
 }
 
-async function load(path, revision) {
+async function load(path, shownAt) {
   const limit = folders.get(path)?.limit ?? PAGE;
   try {
     const folder = await ask(`${at("tree", path)}?children&limit=${limit}`);
@@ -56,7 +56,7 @@ async function load(path, revision) {
     const extra = missed && (await ask(at("tree", missed)).catch(() => null));
     if (extra) folder.children.push(extra); // far down a long list, but looked at
     const restsUntil = Date.now() + REST_MS * folder.stat.num_children;
-    folders.set(path, { ...folder, limit, revision, restsUntil });
+    folders.set(path, { ...folder, limit, shownAt, restsUntil });
   } catch (refusal) {
     if (refusal.status !== 404) throw refusal;
     folders.delete(path);
@@ -66,7 +66,7 @@ async function load(path, revision) {
 
 /** Have a folder asked for again at once. */
 function forget(folder) {
-  folder.revision = folder.restsUntil = NaN; // like no other
+  folder.shownAt = folder.restsUntil = NaN; // like no other
 }
 
 /** Return what leads to the chosen node, if that lies in this folder behind what was answered. */

@@ -3,6 +3,7 @@
 const UNSEEN =
   /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u00ad\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
 const BYTES_A_LINE = 16;
+const DEPTH_MAX = 32; // the spaces of all lines grow with its square
 
 /** Return `text` with its invisible characters written out.
  *
@@ -33,7 +34,7 @@ export function hex(bytes) {
   return lines.join("\n");
 }
 
-/** Return JSON with a line for each member; null if `text` is no JSON object or array.
+/** Return JSON with a line for each member; null if `text` is no JSON object or array, or too deep.
  *
  * Each value stays as it was written: JavaScript would round large numbers.
  */
@@ -49,6 +50,7 @@ export function indented(text) {
   for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[^\s"[\]{},:]+|\S/g)) {
     if (token === "{" || token === "[") {
       depth += 1;
+      if (depth > DEPTH_MAX) return null;
       written += token + line();
     } else if (token === "}" || token === "]") {
       depth -= 1;

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import re
 import shutil
@@ -10,12 +9,13 @@ import subprocess
 
 import pytest
 
+from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin.console import FOLDER, TYPES
+from tests import browser
 
 FILES = {file.name: file.read_text(encoding="utf-8") for file in FOLDER.iterdir()}
 SCRIPTS = {name: text for name, text in FILES.items() if name.endswith(".js")}
 BYTES_MAX = 100_000
-BROWSER = shutil.which("chromium") or shutil.which("google-chrome")
 MARKUP = re.compile(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser|eval\(")
 ELSEWHERE = re.compile(r"https?://(?!www\.w3\.org/2000/svg)|@import|url\(")
 ASKED = re.compile(r'["`]((?:v1/|commands/|readyz)[\w/]*)')
@@ -90,16 +90,17 @@ def test_data_is_shown_as_it_is(evaluated):
         f"it.indented({json.dumps(text)})",
         "it.indented('[1,')",
         "it.indented('12')",
+        "it.indented('['.repeat(3000) + ']'.repeat(3000))",
         "it.visible('a\\u202eb\\n\\u0000')",
         "it.hex(it.bytesOf({value: 'AP9B', encoding: 'base64'})).split(/ {2,}/)",
     )
     assert json.loads(shown) == json.loads(text)
     assert shown.splitlines()[1:4] == ['  "a": 12345678901234567890,', '  "b": [', "    1.0,"]
-    assert rest == [None, None, "a\\u202eb\n\\u0000", ["000000", "00 ff 41", "..A"]]
+    assert rest == [None, None, None, "a\\u202eb\n\\u0000", ["000000", "00 ff 41", "..A"]]
 
 
 def test_a_path_survives_addresses_and_shells(evaluated):
-    path = "/it's $(rm) #?&%2F/ü"
+    path = "/it's $(rm) #?&%2F/ü "
     link, back, word = evaluated(
         "places.js",
         f"it.linkTo({json.dumps(path)})",
@@ -151,22 +152,92 @@ def test_the_verdict_counts_who_may_fail(evaluated):
     assert late["text"] == "All 3 members are up. If another fails, nothing can be changed."
 
 
+# From now on what is asked at an address with `held` in it waits for `go()`.
+SLOW_NODE = """{
+  const real = fetch;
+  const waiting = [];
+  Object.assign(window, { held: null, asked: [], waiting });
+  window.fetch = async (place, options) => {
+    asked.push(`${options.method ?? "GET"} ${place}`);
+    if (held && place.includes(held)) await new Promise((go) => waiting.push(go));
+    return real(place, options);
+  };
+  window.go = () => { held = null; waiting.splice(0).forEach((one) => one()); };
+}"""
+DOES, CANCEL = "dialog .danger", "dialog .choices [type=button]"
+DATA = "#node-view .content"
+
+
 @pytest.mark.slow
-@pytest.mark.skipif(BROWSER is None, reason="needs chromium")
-async def test_a_browser_shows_hostile_names_and_data_as_text(node, tmp_path):
-    hostile = "<img src=x onerror=document.title=1>"
-    await node.create(f"/{hostile}", hostile.encode())
-    await node.acquire("/lock", await node.open_session(hostile), note=hostile)
-    command = (
-        *(BROWSER, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run"),
-        *("--disable-background-networking", "--disable-component-update", "--disable-sync"),
-        *(f"--user-data-dir={tmp_path}", "--virtual-time-budget=4000", "--dump-dom"),
-        str(node.http.make_url("/")) + "#/%3Cimg%20src=x%20onerror=document.title=1%3E",
-    )
-    browser = await asyncio.create_subprocess_exec(
-        *command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.DEVNULL
-    )
-    shown = (await browser.communicate())[0].decode()
-    assert "Healthy" in shown
-    assert "<img" not in shown
-    assert shown.count("&lt;img src=x") >= 6, "tree, node, changes, lock, note, session"
+@pytest.mark.skipif(browser.BROWSER is None, reason="needs chromium")
+class TestInABrowser:
+    @pytest.fixture
+    async def tab(self, node, tmp_path):
+        (tmp_path / "browser").mkdir()
+        async with browser.opened(str(node.http.make_url("/")), tmp_path / "browser") as tab:
+            await tab.until_shown("#state", "Healthy")
+            await tab.value(SLOW_NODE)
+            yield tab
+
+    @pytest.fixture
+    async def locks(self, node, tab):
+        """Have two locks held and shown; return the selectors of their buttons."""
+        session = await node.open_session()
+        for path in ("/a", "/b"):
+            await node.acquire(path, session)
+        await tab.until_shown("#locks", "/b")
+        return [f"#locks tbody:nth-of-type({number}) button" for number in (1, 2)]
+
+    async def test_hostile_names_and_data_are_shown_as_text(self, node, tab):
+        hostile = "<img src=x onerror=document.title=1>"
+        await node.create(f"/{hostile}", hostile.encode())
+        await node.acquire("/lock", await node.open_session(hostile), note=hostile)
+        await tab.value("location.hash = '#/%3Cimg%20src=x%20onerror=document.title=1%3E'")
+        for place in ("#tree", "#node-title", "pre", "#changes", ".who", ".note", "#sessions"):
+            await tab.until_shown(place, hostile)
+        assert await tab.value("document.querySelectorAll('img').length") == 0
+
+    async def test_a_lock_is_broken_after_a_linearizable_look(self, node, tab, locks):
+        await tab.click(locks[0])
+        await tab.click(DOES)
+        await tab.until("!document.querySelector('dialog').open")
+        asked = [each for each in await tab.value("asked") if "v1/locks/" in each]
+        assert asked == ["GET v1/locks/a", "POST v1/locks/a/break"]
+        assert list(node.machine.locks.by_path) == ["/b"]
+
+    @pytest.mark.parametrize("passes_on", [False, True])
+    async def test_what_was_cancelled_does_nothing_later(self, node, tab, locks, passes_on):
+        await tab.value("held = 'v1/locks/a'")
+        for button in (locks[0], DOES, CANCEL, locks[1]):
+            await tab.click(button)
+        if passes_on:
+            await node.do(ops.BREAK, "/a", "")
+        await tab.value("go(); asked.length = 0")
+        await tab.until("asked.filter((one) => one.includes('v1/cluster')).length >= 2")
+        assert not [each for each in await tab.value("asked") if each.startswith("POST")]
+        assert await tab.text("dialog[open] h2") == "Break /b?"
+
+    async def test_a_token_that_no_header_takes_is_asked_for_again(self, tab, locks):
+        await tab.value("import('./console/asking.js').then((it) => it.useToken('a\\u200b'))")
+        await tab.click(locks[0])
+        await tab.click(DOES)
+        await tab.until_shown("dialog .refusal", ".")
+        assert await tab.text("dialog .refusal") == "That is not the admin token."
+
+    async def test_no_node_is_shown_with_the_data_of_the_last(self, node, tab):
+        await node.create("/a", b"first")
+        await tab.value("location.hash = '#/a'")
+        await tab.until_shown(DATA, "first")
+        await tab.value("held = 'v1/tree/b'; location.hash = '#/b'")
+        await tab.until_shown("#node-title", "/b")
+        assert await tab.text(DATA) == ""
+
+    async def test_another_cluster_at_the_same_revision_shows_in_time(self, node, tab):
+        await node.create("/a", b"old")
+        await tab.value("location.hash = '#/a'")
+        await tab.until_shown(DATA, "old")
+        await tab.value("asked.length = 0")
+        await tab.until("asked.filter((one) => one.includes('v1/cluster')).length >= 3")
+        there = node.machine.tree.nodes["/a"]
+        there.data, there.mtime = b"new", there.mtime + 1
+        await tab.until_shown(DATA, "new")
