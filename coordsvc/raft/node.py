@@ -7,8 +7,6 @@ time, and after a turn takes one `ready()`: everything that is to be written, se
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Final
 
 from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Chance, Logger
@@ -32,33 +30,12 @@ from coordsvc.raft.messages import (
     VoteReply,
     VoteRequest,
 )
-from coordsvc.raft.progress import REPLICATE
+from coordsvc.raft.progress import REPLICATE, PeerView
 from coordsvc.raft.ready import Proposed, Ready
 
 __all__ = ["PeerView", "RaftNode", "RaftSettings", "RecoveredRaft", "Refusal", "Role"]
 
-UP_MS: Final = 3_000
-"""A member heard from within this time counts as up."""
-
 _FROM_LEADER = (AppendRequest, Heartbeat, SnapshotOffer)
-
-
-@dataclass(frozen=True, slots=True)
-class PeerView:
-    """What the leader knows of one follower, for status pages."""
-
-    flow: str
-    match: Index
-    next: Index
-    in_flight: int
-    heard_ms: Millis
-    has_answered: bool = True
-
-    def is_up(self, now: Millis) -> bool | None:
-        """Tell whether it has answered lately; None while its first answer may still come."""
-        if now - self.heard_ms >= UP_MS:
-            return False
-        return True if self.has_answered else None
 
 
 class RaftNode:
@@ -204,11 +181,6 @@ class RaftNode:
         """Return the term at an index in `first_index - 1` .. `last_index`."""
         return self._core.log.term_at(index)
 
-    def stamp_behind(self, index: Index) -> Millis | None:
-        """Return the stamp of the next entry, or of the oldest known; None behind the last."""
-        log = self._core.log
-        return log.stamp_at(max(index + 1, log.base_index)) if index < log.last_index else None
-
     def membership_at(self, index: Index) -> tuple[Index, Membership]:
         """Return the last membership up to `index`, or else the snapshot's, and where it stands."""
         return self._core.members.nearest(index)
@@ -223,12 +195,7 @@ class RaftNode:
 
     def peers(self) -> dict[NodeId, PeerView]:
         """Return what this leader knows of each follower; nothing if it does not lead."""
-        return {
-            peer: PeerView(
-                p.flow.value, p.match, p.next, len(p.window), p.heard_ms, p.has_answered()
-            )
-            for peer, p in self._leader.followers.items()
-        }
+        return {peer: each.view(self._core.log) for peer, each in self._leader.followers.items()}
 
     def heard_ms(self, peer: NodeId) -> Millis:
         """Return when this leader last had an answer of a follower; -1 if it is none."""
@@ -407,6 +374,8 @@ class RaftNode:
         assert through <= meta.index <= core.commit, (through, meta.index, core.commit)
         if meta.index > core.snapshot.index:
             core.snapshot = meta
+        for each in self._leader.followers.values():
+            each.owed_stamp_ms = each.stamp_owed(core.log)
         core.log.compact(through)
         core.members.compact(core.log.base_index)
 

@@ -8,11 +8,16 @@ SNAPSHOT   the log no longer reaches back: nothing is sent until the snapshot ha
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis
+from coordsvc.raft.log import RaftLog
+
+UP_MS: Final = 3_000
+"""A member heard from within this time counts as up."""
 
 
 class Flow(Enum):
@@ -29,6 +34,36 @@ REPLICATE: Final = Flow.REPLICATE
 SNAPSHOT: Final = Flow.SNAPSHOT
 
 
+@dataclass(frozen=True, slots=True)
+class PeerView:
+    """What the leader knows of one follower, for status pages."""
+
+    flow: str
+    match: Index
+    next: Index
+    in_flight: int
+    heard_ms: Millis
+    has_answered: bool = True
+    since_ms: Millis = 0
+    owed_stamp_ms: Millis | None = None
+    """Cluster time of the first entry that it has not confirmed; None if there is none."""
+
+    def is_up(self, now: Millis) -> bool | None:
+        """Tell whether it has answered lately; None while its first answer may still come."""
+        if now - self.heard_ms >= UP_MS:
+            return False
+        return True if self.has_answered else None
+
+    def lag_ms(self, now: Millis, cluster_ms: Millis) -> Millis:
+        """Return the age of the first entry that it has not confirmed, decided or not.
+
+        Before it has confirmed any, nothing is known but for how long this leader has waited.
+        """
+        if self.match == 0:
+            return max(0, now - self.since_ms)
+        return 0 if self.owed_stamp_ms is None else max(0, cluster_ms - self.owed_stamp_ms)
+
+
 class Progress:
     """One follower as the leader sees it. Invariant: 0 <= match < next."""
 
@@ -40,6 +75,7 @@ class Progress:
         "match",
         "next",
         "nudged",
+        "owed_stamp_ms",
         "part_ms",
         "paused",
         "prompt_until_ms",
@@ -76,10 +112,29 @@ class Progress:
         self.window: deque[tuple[Index, int]] = deque()
         """REPLICATE: (last index, bytes) of each append on its way, oldest first."""
         self.in_flight_bytes = 0
+        self.owed_stamp_ms: Millis | None = None
+        """What `stamp_owed` said before the log was last compacted."""
 
-    def has_answered(self) -> bool:
-        """Tell whether this leader has ever heard from it."""
-        return self.match > 0 or self.heard_ms > self.since_ms
+    def stamp_owed(self, log: RaftLog) -> Millis | None:
+        """Return the stamp of the first entry that it has not confirmed; None if there is none."""
+        if self.match >= log.last_index:
+            return None
+        if self.match >= log.base_index:
+            return log.stamp_at(self.match + 1)
+        return log.base_stamp_ms if self.owed_stamp_ms is None else self.owed_stamp_ms
+
+    def view(self, log: RaftLog) -> PeerView:
+        """Return how it is, for status pages."""
+        return PeerView(
+            self.flow.value,
+            self.match,
+            self.next,
+            len(self.window),
+            self.heard_ms,
+            self.match > 0 or self.heard_ms > self.since_ms,
+            self.since_ms,
+            self.stamp_owed(log),
+        )
 
     def probe(self) -> None:
         """Find out again where the logs agree, from the last place known.

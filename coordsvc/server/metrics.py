@@ -61,6 +61,11 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
     ),
     ("raft_members", "Members that vote.", lambda s: len(s.replica.raft.membership.voters)),
     (
+        "raft_is_voter",
+        "Whether this node has a vote; one that waits to be added has none.",
+        lambda s: s.replica.node in s.replica.raft.membership.voters,
+    ),
+    (
         "raft_is_learner",
         "Whether this node is a member without a vote.",
         lambda s: s.replica.node in s.replica.raft.membership.learners,

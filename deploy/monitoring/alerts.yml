@@ -14,9 +14,9 @@ groups:
 
       - alert: CoordsvcNoMajority
         expr: >-
-          count(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_learner{job="coordsvc"} == 1)
+          count(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_voter{job="coordsvc"} == 0)
           < max(coordsvc_raft_quorum_size{job="coordsvc"})
-          or absent(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_learner{job="coordsvc"} == 1)
+          or absent(up{job="coordsvc"} == 1 unless on (instance) coordsvc_raft_is_voter{job="coordsvc"} == 0)
         for: 30s
         labels: {severity: critical}
         annotations:

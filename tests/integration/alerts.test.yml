@@ -27,13 +27,13 @@ tests:
         exp_samples:
           - {labels: '{alertname="CoordsvcNodeDown", severity="warning"}', value: 3}
           - {labels: '{alertname="CoordsvcNoMajority", severity="critical"}', value: 1}
-  - name: a learner is no part of a majority, be one voter left or none
+  - name: who has no vote is no part of a majority, be one voter left or none
     interval: 1m
     input_series:
       - {series: 'up{job="coordsvc", instance="n1"}', values: 1x9 0x10}
       - {series: 'up{job="coordsvc", instance="n4"}', values: 1x20}
-      - {series: 'coordsvc_raft_is_learner{job="coordsvc", instance="n1"}', values: 0x9 stale}
-      - {series: 'coordsvc_raft_is_learner{job="coordsvc", instance="n4"}', values: 1x20}
+      - {series: 'coordsvc_raft_is_voter{job="coordsvc", instance="n1"}', values: 1x9 stale}
+      - {series: 'coordsvc_raft_is_voter{job="coordsvc", instance="n4"}', values: 0x20}
       - {series: 'coordsvc_raft_quorum_size{job="coordsvc", instance="n4"}', values: 2x20}
     promql_expr_test:
       - eval_time: 5m

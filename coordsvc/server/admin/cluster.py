@@ -176,11 +176,7 @@ class Cluster:
         }
 
     def _lag_ms(self, view: PeerView | None) -> int | None:
-        """Return the age of the oldest entry that a follower has not confirmed, decided or not."""
-        if view is None:
-            return None
-        stamp_ms = self._server.replica.raft.stamp_behind(view.match)
-        return 0 if stamp_ms is None else max(0, self._server.cluster_ms() - stamp_ms)
+        return None if view is None else view.lag_ms(monotonic_ms(), self._server.cluster_ms())
 
 
 def _role(each: MemberView, leader: NodeId | None) -> str:

@@ -110,7 +110,9 @@ class Health:
 
     def _log(self) -> str:
         busy_s = self._server.driver.log_busy_s
-        return "" if busy_s <= LOG_BUSY_S_MAX else f"the disk has not taken a batch for {busy_s} s"
+        if busy_s <= LOG_BUSY_S_MAX:
+            return ""
+        return f"the disk has not taken a batch for {busy_s:.0f} s"
 
     def _applied(self) -> str:
         if not self._has_caught_up:  # or a rolling update would go on to the next node

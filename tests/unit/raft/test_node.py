@@ -12,7 +12,8 @@ from coordsvc.raft.messages import (
     SnapshotMeta,
     VoteRequest,
 )
-from coordsvc.raft.node import UP_MS, RaftSettings, Refusal, Role
+from coordsvc.raft.node import RaftSettings, Refusal, Role
+from coordsvc.raft.progress import UP_MS
 from tests.scripts.raft_single import LATE, ack, entry, lead, node_of, sync
 
 
@@ -260,3 +261,22 @@ def test_a_follower_is_not_up_before_it_has_answered_this_leader(answer: str) ->
         node.step("n2", HeartbeatReply(node.term, 0), LATE + 1)
     assert up(LATE + UP_MS - 1) == [True, None]
     assert up(LATE + UP_MS + 1) == [False, False]
+
+
+def test_a_follower_is_no_later_than_its_new_leader_has_waited() -> None:
+    node = node_of(1, 1, term=1)
+    lead(node)
+    assert node.peers()["n2"].lag_ms(LATE + 7, 10**12) == 7
+
+
+def test_a_follower_stays_as_late_when_what_it_owes_is_compacted() -> None:
+    node = node_of()
+    lead(node)
+    ack(node, "n2", "n3")
+    for stamp_ms in (100, 200, 300):
+        node.propose([b"a", b"b"], stamp_ms, LATE)
+        sync(node, node.ready())
+        ack(node, "n2")
+        assert node.peers()["n3"].lag_ms(LATE, 1_000) == 900
+        node.compact(node.snapshot_meta(node.commit))
+        assert [each.lag_ms(LATE, 1_000) for each in node.peers().values()] == [0, 900]

@@ -6,6 +6,7 @@ import pytest
 
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers
+from coordsvc.raft.messages import Membership
 from coordsvc.raft.node import PeerView
 from coordsvc.server.counters import BOUNDS_S
 from coordsvc.server.driver import monotonic_ms
@@ -93,3 +94,11 @@ async def test_a_peer_is_up_only_if_it_has_answered_lately(node, families, monke
     monkeypatch.setattr(type(node.server.replica.raft), "peers", lambda _self: views)
     samples = families()[PREFIX + "raft_peer_up"].samples
     assert {each.labels["peer"]: each.value for each in samples} == {"n2": 1, "n3": 0}
+
+
+@pytest.mark.parametrize("is_member", [True, False])
+async def test_who_is_no_member_has_no_vote(node, families, monkeypatch, is_member):
+    if not is_member:
+        membership = property(lambda _self: Membership(()))
+        monkeypatch.setattr(type(node.server.replica.raft), "membership", membership)
+    assert families()[PREFIX + "raft_is_voter"].samples[0].value == is_member

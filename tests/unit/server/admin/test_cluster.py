@@ -67,9 +67,8 @@ async def test_a_follower_is_as_late_as_the_first_entry_that_it_has_not_confirme
     monkeypatch.setattr(server, "cluster_ms", lambda: raft.last_stamp_ms + 5_000)
     pages = Cluster(server, None, None)
     lags = [
-        pages._lag_ms(PeerView("replicate", match, match + 1, 0, 0))
-        for match in (raft.last_index, raft.last_index - 1, 0)
+        pages._lag_ms(PeerView("replicate", 1, 2, 0, 0, owed_stamp_ms=stamp_ms))
+        for stamp_ms in (None, raft.last_stamp_ms)
     ]
-    assert lags[:2] == [0, 5_000]
-    assert lags[2] >= 5_000
+    assert lags == [0, 5_000]
     assert (await node.get("/v1/cluster"))[1]["members"][0]["lag_ms"] == 0
