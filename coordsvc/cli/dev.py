@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import select
+import shlex
 import shutil
 import signal
 import sys
@@ -23,6 +24,7 @@ from coordsvc.cli.shared import CLIENT_PORT, HTTP_PORT_ABOVE
 from coordsvc_client.blocking import BlockingError
 from coordsvc_client.dialing import DEFAULT_ENDPOINTS, ENDPOINTS_VARIABLE
 
+FOLDER: Final = Path(".coordsvc")
 NODES_MAX: Final = 9
 PORT_MAX: Final = 65_535 - (NODES_MAX - 1)
 PORT: Final = click.IntRange(1, PORT_MAX)
@@ -39,7 +41,7 @@ class _Stopped(BaseException):
 @click.option(
     "--data-dir",
     type=click.Path(path_type=Path, file_okay=False),
-    default=Path(".coordsvc"),
+    default=FOLDER,
     show_default=True,
     help="Where the nodes keep their data and logs.",
 )
@@ -201,8 +203,15 @@ def _watch_over(cluster: LocalCluster) -> None:
         for node, code in cluster.deaths():
             _tell(
                 f"{node.plan.name} ended with exit code {code}; see {node.plan.log_path}; "
-                f"start it again: {_coordctl()} dev restart {node.plan.name}"
+                f"start it again: {_coordctl()} dev{_folder_option(cluster)} "
+                f"restart {node.plan.name}"
             )
+
+
+def _folder_option(cluster: LocalCluster) -> str:
+    """Return what has the commands mean this cluster, if they would mean another."""
+    is_meant = cluster.folder == FOLDER.absolute()
+    return "" if is_meant else f" --data-dir {shlex.quote(str(cluster.folder))}"
 
 
 def _tell(text: str) -> None:

@@ -243,7 +243,7 @@ class LocalCluster:
         self.control = os.open(pipe, os.O_RDWR | os.O_NONBLOCK)
         for node in self.nodes:
             node.start()
-        self.save()
+            self.save()  # if this process is killed now, somebody knows of that one
 
     def _forget(self) -> None:
         """Remove what a cluster writes, and nothing else that may lie in the folder."""
@@ -388,10 +388,9 @@ def read_state(folder: Path) -> DevState:
 
     """
     try:
-        text = (folder / STATE_FILE).read_text()
-    except OSError:
+        return cast("DevState", json.loads((folder / STATE_FILE).read_text()))
+    except (OSError, ValueError):  # it is not synced: a crash of the machine may leave it empty
         raise DevError(f"no cluster runs in {folder}: start one with coordsvc dev") from None
-    return cast("DevState", json.loads(text))
 
 
 def end_leftovers(folder: Path) -> None:
@@ -409,6 +408,14 @@ def end_leftovers(folder: Path) -> None:
                     time.sleep(0.01)
 
 
+def _refuse_a_stranger(node: NodeState) -> None:
+    """Raise DevError if another program listens where `node` would: it would be taken for it."""
+    try:
+        _refuse_if_taken(int(node["client"].rpartition(":")[2]))
+    except OSError as error:
+        raise DevError(f"{node['client']} of {node['name']}: {error.strerror}") from error
+
+
 def ask(folder: Path, action: str, name: str, *, timeout_s: float = STOP_S + 2) -> str:
     """Have the parent do `action` to the node `name`; return the state it is in afterwards.
 
@@ -421,6 +428,8 @@ def ask(folder: Path, action: str, name: str, *, timeout_s: float = STOP_S + 2) 
     if pipe < 0:
         raise DevError(f"no cluster runs in {folder}: start one with coordsvc dev")
     with os.fdopen(pipe, "wb", buffering=0) as writer:
+        if action == "restart" and not before["pid"]:
+            _refuse_a_stranger(before)
         writer.write(f"{action} {name}\n".encode())
     until = time.monotonic() + timeout_s
     while time.monotonic() < until:

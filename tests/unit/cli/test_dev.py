@@ -187,7 +187,12 @@ def test_deaths_and_requests_are_a_line_each(watched_over, capsys):
     first, second = capsys.readouterr().out.splitlines()
     assert first == "n1: pause · now stopped"
     assert second.startswith("n1 ended with exit code -9")
-    assert second.endswith("dev restart n1")
+    assert second.endswith(f"dev --data-dir {watched_over.folder} restart n1")
+
+
+def test_the_usual_folder_is_not_named(watched_over):
+    watched_over.folder = module.FOLDER.absolute()
+    assert module._folder_option(watched_over) == ""
 
 
 def test_nodes_go_on_when_nobody_takes_these_lines(watched_over, monkeypatch):

@@ -153,6 +153,30 @@ def test_another_command_can_ask_for_it(cluster, tmp_path):
     assert cluster.nodes[1].state == "paused"
 
 
+def test_a_node_is_not_restarted_where_another_program_listens(cluster, tmp_path, plans):
+    cluster.start(fresh=False)
+    cluster.act("kill", cluster.nodes[0])
+    with (
+        socket.create_server(("127.0.0.1", plans[0].client_port)),
+        pytest.raises(DevError, match="of n1: Address already in use"),
+    ):
+        ask(tmp_path, "restart", "n1", timeout_s=0.1)
+    assert not list(cluster.requests())
+
+
+def test_each_node_is_noted_before_the_next_starts(cluster, tmp_path, monkeypatch):
+    noted = []
+    monkeypatch.setattr(cluster.nodes[1], "start", lambda: noted.append(state(tmp_path)["n1"]))
+    cluster.start(fresh=False)
+    assert noted[0]["pid"] == cluster.nodes[0].pid > 0
+
+
+def test_a_note_that_a_crash_left_empty_is_none(cluster, tmp_path):
+    (tmp_path / "dev.json").touch()
+    cluster.start(fresh=False)
+    assert state(tmp_path)["n1"]["state"] == "running"
+
+
 def test_a_request_that_makes_no_sense_is_dropped(cluster, tmp_path):
     cluster.start(fresh=False)
     (tmp_path / "control").write_text("eat n1\nkill n9\n\nkill n1\n")
