@@ -8,11 +8,14 @@
 # Every node has the same port inside and outside, and tells clients its name in this network:
 # n1:2181, n2:2182, n3:2183. Programs in the network follow the leader by these names. Programs
 # outside connect to 127.0.0.1:2181, :2182 and :2183; they cannot look the names up, so they stay
-# with the node they reached, which passes their writes on to the leader: everything works, one
-# hop longer. A line `127.0.0.1 n1 n2 n3` in /etc/hosts lets them follow the leader too.
+# with the node they reached, which passes their writes on to the leader, one hop longer. A line
+# `127.0.0.1 n1 n2 n3` in /etc/hosts lets them follow the leader too.
+#
+# There is no admin token, so what is changed over HTTP (members, the leader, the console's buttons)
+# is taken from the nodes only: docker compose exec n1 coordctl leader transfer n2
 #
 # There is no TLS here: the ports are bound to this machine only, and whoever reaches the network
-# controls the cluster (that is what COORDSVC_INSECURE accepts).
+# can pass for a member (that is what COORDSVC_INSECURE accepts).
 
 name: coordsvc
 

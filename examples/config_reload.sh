@@ -26,6 +26,7 @@ if [ "$COORDSVC_EVENT" = deleted ]; then
     echo "$node is gone; $file stays as it is" >&2
     exit 0
 fi
+[ ! -e "$file" ] || cp -p "$file" "$file.new" # who may read it stays the same
 coordctl get "$node" > "$file.new"
 mv "$file.new" "$file" # whole or not at all
 "$@"

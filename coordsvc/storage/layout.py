@@ -145,6 +145,7 @@ class DataFolder:
         """Make a new folder that holds what `fill` puts into its log and its snapshots.
 
         It has no identity before `fill` has returned, so what a crash leaves is never opened.
+        After `sudo` all belongs to whom the empty folder did.
 
         Raises:
             SetupError: there is something at `path` already, or it cannot be written.
@@ -164,6 +165,7 @@ class DataFolder:
             identity = _prepared(path, cluster, node)
             fill(cls(path, identity, lock))
             _settled(path, identity)
+            _leave_to_its_user(path)
         except OSError as error:
             raise _unusable(path, error) from error
         finally:
@@ -223,6 +225,25 @@ def _make_folder(path: Path) -> None:
     path.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
     for each in missing:
         OsFiles(each.parent).sync_names()
+
+
+def _leave_to_its_user(path: Path) -> None:
+    """Give what root has made in a folder to the user whose folder it is."""
+    folder = path.stat()
+    if os.geteuid() != 0 or folder.st_uid == 0:
+        return
+
+    def give(name: str | Path, within: int | None = None) -> None:
+        # No link is followed, or that user could have any file given to it.
+        os.chown(name, folder.st_uid, folder.st_gid, dir_fd=within, follow_symlinks=False)
+
+    with suppress(PermissionError):  # a file server need not take root for root
+        for part in (_LOG, _SNAPSHOTS):
+            for _, _, names, within in os.fwalk(path / part):
+                for name in names:
+                    give(name, within)
+        for part in (_LOG, _SNAPSHOTS, _LOCK, _IDENTITY):
+            give(path / part)
 
 
 def _locked(path: Path) -> int:

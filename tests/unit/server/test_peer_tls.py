@@ -281,6 +281,8 @@ async def test_certificates_made_as_the_documents_say_do(ports, tmp_path):
     recipe = re.sub(r"10\.0\.0\.\d", "127.0.0.1", recipe)
     subprocess.run(["sh", "-eu", "-c", recipe], cwd=tmp_path, check=True, capture_output=True)
     ca = tmp_path / "members-ca.pem"
+    strictly = ["openssl", "verify", "-x509_strict", "-CAfile", ca, tmp_path / "n1.pem"]
+    subprocess.run(strictly, check=True, capture_output=True)  # as clients from Python 3.13 on
     ways = {}
     for end, name in zip("ab", ("n1", "n3"), strict=True):
         pair = {"certificate": tmp_path / f"{name}.pem", "key": tmp_path / f"{name}.key"}

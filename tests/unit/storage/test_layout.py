@@ -216,6 +216,26 @@ def test_a_folder_is_made_with_what_it_is_filled_with(tmp_path):
     folder.close()
 
 
+def test_after_sudo_all_belongs_to_whom_the_empty_folder_did(tmp_path, monkeypatch):
+    path = tmp_path / "made"
+    path.mkdir()
+    if os.geteuid() == 0:
+        os.chown(path, 1234, 1234)
+    given = {}
+
+    def chown(name, user, _group, **how):
+        given[os.stat(name, **how).st_ino] = user  # noqa: PTH116  # relative to a descriptor
+
+    def fill(folder):
+        WriteAheadLog.open(folder.log, salt=folder.identity.salt).close()
+        (path / "snapshots" / "elsewhere").symlink_to(__file__)
+
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setattr("os.chown", chown)
+    DataFolder.make(path, cluster="cell", node="n1", fill=fill)
+    assert given == {each.lstat().st_ino: path.stat().st_uid for each in path.rglob("*")}
+
+
 def test_a_folder_that_is_there_is_not_made_again(path):
     with pytest.raises(SetupError, match="a data folder already"):
         DataFolder.make(path, cluster="cell", node="n1", fill=lambda _: None)
