@@ -26,7 +26,10 @@ if [ "$COORDSVC_EVENT" = deleted ]; then
     echo "$node is gone; $file stays as it is" >&2
     exit 0
 fi
-[ ! -e "$file" ] || cp -p "$file" "$file.new" # who may read it stays the same
+if [ -e "$file" ]; then # who may read it stays the same
+    cp -pf "$file" "$file.new"
+    chmod u+w "$file.new"
+fi
 coordctl get "$node" > "$file.new"
 mv "$file.new" "$file" # whole or not at all
 "$@"

@@ -410,10 +410,11 @@ def end_leftovers(folder: Path) -> None:
 
 def _refuse_a_stranger(node: NodeState) -> None:
     """Raise DevError if another program listens where `node` would: it would be taken for it."""
-    try:
-        _refuse_if_taken(int(node["client"].rpartition(":")[2]))
-    except OSError as error:
-        raise DevError(f"{node['client']} of {node['name']}: {error.strerror}") from error
+    for address in (node["client"], node["http"]):  # without its peer port it opens no other
+        try:
+            _refuse_if_taken(int(address.rpartition(":")[2]))
+        except OSError as error:
+            raise DevError(f"{address} of {node['name']}: {error.strerror}") from error
 
 
 def ask(folder: Path, action: str, name: str, *, timeout_s: float = STOP_S + 2) -> str:

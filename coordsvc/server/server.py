@@ -114,7 +114,9 @@ class Server:
         self.collector = Collector()
 
     def _recover(self, bootstrap: Membership) -> Recovered:
-        if self.folder.identity.joined and bootstrap.voters and not self.wal.recovered.last_index:
+        found = self.wal.recovered
+        is_empty = not found.last_index and found.state is None  # a repair may cut all entries
+        if self.folder.identity.joined and bootstrap.voters and is_empty:
             self.folder.note_founder()  # `join` counts only while the folder is empty
         folder = self.folder.identity
         origin = Origin(folder.number, joined=folder.joined, decides_alone=folder.decides_alone)

@@ -227,15 +227,21 @@ def _make_folder(path: Path) -> None:
         OsFiles(each.parent).sync_names()
 
 
+def _user_beside_root(path: Path) -> tuple[int, int] | None:
+    """Return the user and the group of a folder, if root works there and it is not root's."""
+    folder = path.stat()
+    return (folder.st_uid, folder.st_gid) if os.geteuid() == 0 and folder.st_uid else None
+
+
 def _leave_to_its_user(path: Path) -> None:
     """Give what root has made in a folder to the user whose folder it is."""
-    folder = path.stat()
-    if os.geteuid() != 0 or folder.st_uid == 0:
+    owner = _user_beside_root(path)
+    if owner is None:
         return
 
     def give(name: str | Path, within: int | None = None) -> None:
         # No link is followed, or that user could have any file given to it.
-        os.chown(name, folder.st_uid, folder.st_gid, dir_fd=within, follow_symlinks=False)
+        os.chown(name, *owner, dir_fd=within, follow_symlinks=False)
 
     with suppress(PermissionError):  # a file server need not take root for root
         for part in (_LOG, _SNAPSHOTS):
@@ -248,8 +254,13 @@ def _leave_to_its_user(path: Path) -> None:
 
 def _locked(path: Path) -> int:
     """Return the descriptor that holds the lock; the system releases it when the process ends."""
-    descriptor = os.open(path / _LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, _FILE_MODE)
+    # No link is followed: after `sudo` the folder's user could have any file emptied.
+    flags = os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW
+    descriptor = os.open(path / _LOCK, flags, _FILE_MODE)
     _take(path, descriptor, fcntl.LOCK_EX)
+    with suppress(OSError):  # also what is refused is to leave nothing in that user's way
+        if os.fstat(descriptor).st_uid == os.geteuid() and (owner := _user_beside_root(path)):
+            os.fchown(descriptor, *owner)
     with suppress(OSError):  # people read it; without room for it the lock holds all the same
         os.ftruncate(descriptor, 0)
         os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
@@ -376,7 +387,8 @@ def _settled(path: Path, identity: Identity) -> None:
         "joined": identity.joined,
     }
     draft = path / _DRAFT
-    with draft.open("w", encoding="utf-8") as file:
+    draft.unlink(missing_ok=True)  # it may be a link
+    with draft.open("x", encoding="utf-8") as file:
         file.write(json.dumps(fields, indent=2) + "\n")
         file.flush()
         os.fsync(file.fileno())

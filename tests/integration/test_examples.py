@@ -149,7 +149,7 @@ def test_what_a_frozen_holder_sends_late_is_refused(shared_cluster, tmp_path):
 
 def test_a_file_follows_a_node(shared_cluster, tmp_path):
     file = tmp_path / "web.conf"
-    file.touch(0o600)
+    file.touch(0o400)
     coordctl(shared_cluster, "put", "/config/web", "workers = 4")
     command = (EXAMPLES / "config_reload.sh", "/config/web", file, "sh", "-c")
     with programs() as started:

@@ -153,11 +153,12 @@ def test_another_command_can_ask_for_it(cluster, tmp_path):
     assert cluster.nodes[1].state == "paused"
 
 
-def test_a_node_is_not_restarted_where_another_program_listens(cluster, tmp_path, plans):
+@pytest.mark.parametrize("port", ["client_port", "http_port"])
+def test_a_node_is_not_restarted_where_another_program_listens(cluster, tmp_path, plans, port):
     cluster.start(fresh=False)
     cluster.act("kill", cluster.nodes[0])
     with (
-        socket.create_server(("127.0.0.1", plans[0].client_port)),
+        socket.create_server(("127.0.0.1", getattr(plans[0], port))),
         pytest.raises(DevError, match="of n1: Address already in use"),
     ):
         ask(tmp_path, "restart", "n1", timeout_s=0.1)

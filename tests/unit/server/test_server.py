@@ -8,13 +8,15 @@ import pytest
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.membership import entry_of
-from coordsvc.raft.messages import AppendRequest, Membership
+from coordsvc.raft.messages import AppendRequest, HardState, Membership
 from coordsvc.raft.node import Role
 from coordsvc.replica.changes import replacement_of
+from coordsvc.replica.codec import encode_hard_state
 from coordsvc.server.addresses import Address
 from coordsvc.server.config import resolve
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server, listening
+from coordsvc.storage.wal import WriteAheadLog
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
@@ -215,6 +217,17 @@ async def test_who_was_added_has_come_later_also_without_the_option(three):
         while not three.servers["n3"].replica.applied:
             await asyncio.sleep(0.01)
     await three.stop("n3")
+    three.flags["n3"]["join"] = "false"
+    assert (await three.start("n3")).folder.identity.joined
+
+
+async def test_who_has_lost_all_entries_but_not_its_term_has_still_come_later(three):
+    three.flags["n3"]["join"] = "true"
+    folder = (await three.start("n3")).folder
+    await three.stop("n3")
+    wal = WriteAheadLog.open(folder.log, salt=folder.identity.salt)
+    wal.save_state(encode_hard_state(HardState(7, "n1")))
+    wal.close()
     three.flags["n3"]["join"] = "false"
     assert (await three.start("n3")).folder.identity.joined
 

@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+from contextlib import suppress
 
 import pytest
 
@@ -234,6 +235,26 @@ def test_after_sudo_all_belongs_to_whom_the_empty_folder_did(tmp_path, monkeypat
     monkeypatch.setattr("os.chown", chown)
     DataFolder.make(path, cluster="cell", node="n1", fill=fill)
     assert given == {each.lstat().st_ino: path.stat().st_uid for each in path.rglob("*")}
+
+
+@pytest.mark.parametrize("name", ["LOCK", "identity.json.tmp"])
+def test_nothing_is_written_through_a_link_that_was_put_into_the_folder(tmp_path, name):
+    path, other = tmp_path / "made", tmp_path / "other"
+    other.write_text("kept")
+    path.mkdir()
+    (path / name).symlink_to(other)
+    with suppress(SetupError):
+        DataFolder.make(path, cluster="cell", node="n1", fill=lambda _: None)
+    assert other.read_text() == "kept"
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_what_was_refused_to_root_leaves_nothing_of_root_s(tmp_path):
+    (tmp_path / "stray").touch()
+    os.chown(tmp_path, 1234, 1234)
+    with pytest.raises(SetupError, match="not empty"):
+        DataFolder.make(tmp_path, cluster="cell", node="n1", fill=lambda _: None)
+    assert (tmp_path / "LOCK").stat().st_uid == 1234
 
 
 def test_a_folder_that_is_there_is_not_made_again(path):
