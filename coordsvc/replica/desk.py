@@ -40,6 +40,7 @@ class Desk:
         "outgoing",
         "pending_bytes",
         "served",
+        "tellings",
         "touched",
     )
 
@@ -52,6 +53,8 @@ class Desk:
         """Of all commands that wait to be seen in the log."""
         self.served: tuple[NodeId | None, Term] = (None, 0)
         """The leader, and its term, to whom all of them went; it may be doubted since."""
+        self.tellings = 0
+        """How often all were told who leads: while it stands, they are told the same."""
         self._waiting = WaitingCommands()
         """Those for which there is no room: `limits.PASSED_ON_BYTES_MAX` and more is on the way."""
         self.touched: dict[SessionId, None] = {}
@@ -204,6 +207,7 @@ class Desk:
 
     def tell_who_leads(self, leader: NodeId | None, term: Term) -> None:
         """Tell every client."""
+        self.tellings += 1
         for client in list(self.connected):
             client.leader_changed(leader, term)
 

@@ -13,6 +13,8 @@ from coordsvc.base.ids import Millis, SessionId
 
 STOOD_STILL_MS: Final = 1_000
 """Who has not looked for longer has not listened either: it looks many times a second."""
+SPARE_DEADLINES: Final = 1_000
+"""So many beyond two for each session may stand in the heap, of sessions that have ended."""
 
 
 class Liveness:
@@ -36,8 +38,7 @@ class Liveness:
         """Start as the new leader: every session was heard from just now."""
         self._timeouts = dict(timeouts)
         self._heard = dict.fromkeys(timeouts, now)
-        self._heap = [(now + timeout, session) for session, timeout in timeouts.items()]
-        heapq.heapify(self._heap)
+        self._list_deadlines()
         self._looked_at = now
         self.lapsed = {}
 
@@ -60,6 +61,13 @@ class Liveness:
         self._heard[session] = now
         if before is None or timeout_ms < before:  # else what stands there is early enough
             heapq.heappush(self._heap, (now + timeout_ms, session))
+            if len(self._heap) > 2 * len(self._timeouts) + SPARE_DEADLINES:
+                self._list_deadlines()
+
+    def _list_deadlines(self) -> None:
+        heard = self._heard
+        self._heap = [(heard[each] + timeout, each) for each, timeout in self._timeouts.items()]
+        heapq.heapify(self._heap)
 
     def ended(self, session: SessionId) -> None:
         """Forget a session that is over."""

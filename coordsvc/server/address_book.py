@@ -53,11 +53,10 @@ class AddressBook:
 
     def clients(self) -> list[str]:
         """Return where clients reach the members, this one first."""
-        names = [self._own, *self.others()] if self._is_member() else self.others()
-        return [place for place in map(self.client, names) if place]
-
-    def _is_member(self) -> bool:
-        return any(view.info.name == self._own for view in self._members.view().members)
+        known = [view.info for view in self._members.view().members]  # once: each greeting asks
+        known = known or [MemberInfo(name) for name in self.others()]
+        known.sort(key=lambda info: info.name != self._own)
+        return [place for place in map(self._client_of, known) if place]
 
     def http(self, name: NodeId) -> str:
         """Return where the HTTP of a member is; the empty string if that is not known."""

@@ -60,7 +60,7 @@ class Lock:
     Invariants: several holders are all shared; nobody waits who could be granted.
     """
 
-    __slots__ = ("free_at_ms", "holders", "queue", "waited")
+    __slots__ = ("_listed", "free_at_ms", "holders", "queue", "waited")
 
     def __init__(self) -> None:
         self.holders: dict[Index, Claim] = {}
@@ -70,6 +70,8 @@ class Lock:
         """Who waits, in order; `line_up` adds to it."""
         self.free_at_ms: Millis = 0
         """Nothing is granted before this cluster time; 0: no delay."""
+        self._listed: list[Index] | None = None
+        """The queue when a position was asked last."""
 
     def line_up(self, claim: Claim) -> None:
         """Put `claim` at the end of the queue."""
@@ -77,10 +79,23 @@ class Lock:
             self.queue = OrderedDict()
         self.queue[claim.request] = claim
 
+    def position(self, request: Index) -> int:
+        """Return at which place of the queue `request`, which is in it, waits; 1 is next.
+
+        After a change of the leader thousands ask: the queue is listed once for all of them. Its
+        length and last request tell whether it is still the same, since requests never come back.
+        """
+        queue, listed = self.queue, self._listed
+        if listed is None or len(listed) != len(queue) or listed[-1] != next(reversed(queue)):
+            listed = self._listed = list(queue)
+        return bisect_left(listed, request) + 1
+
     def admits(self, claim: Claim) -> bool:
         """Tell whether `claim` may hold the lock beside its present holders."""
         if not self.holders:
             return True
+        if len(self.holders) > 1:  # to find the first would pass the places of all that have left
+            return claim.shared
         return claim.shared and next(iter(self.holders.values())).shared
 
     def grant(self, claim: Claim, turn: Turn) -> None:
@@ -131,8 +146,6 @@ class LockTable:
         self.sweep: Sweep[str, Lock] | None = None
         """Set while a snapshot is being read out."""
         self._sessions = sessions
-        self._listed: list[Index] = []
-        """The queue of which a position was asked last."""
 
     def acquire(self, turn: Turn, session: Session, command: Acquire) -> Outcome:
         """Claim a lock on an existing node; the result is [state, request, token, position]."""
@@ -258,17 +271,6 @@ class LockTable:
         """Tell whether `token` holds the lock at `path` now."""
         lock = self.by_path.get(path)
         return lock is not None and lock.is_held_by(token)
-
-    def position(self, lock: Lock, request: Index) -> int:
-        """Return at which place of the queue `request`, which is in it, waits; 1 is next.
-
-        After a change of the leader thousands ask: the queue is listed once for all of them. Its
-        length and last request tell whether it is still the same, since requests never come back.
-        """
-        queue, listed = lock.queue, self._listed
-        if len(listed) != len(queue) or listed[-1] != next(reversed(queue)):
-            listed = self._listed = list(queue)
-        return bisect_left(listed, request) + 1
 
     def load(self, path: str, lock: Lock) -> None:
         """Take over a lock of a snapshot; its sessions must be there already."""

@@ -265,7 +265,7 @@ def lock_state(machine: StateMachine, path: str, request: Index) -> Outcome:
         if held is not None:
             return codes.OK, (ops.HELD, request, held.token, 0)
         if request in lock.queue:
-            return codes.OK, (ops.WAITING, request, 0, machine.locks.position(lock, request))
+            return codes.OK, (ops.WAITING, request, 0, lock.position(request))
     return codes.OK, (ops.GONE, request, 0, 0)
 
 

@@ -102,17 +102,24 @@ def is_exceeded(nodes: NodeTable, path: str, *, count: int, data_bytes: int, ver
     return too_many or too_large
 
 
-def soft_excess(nodes: NodeTable) -> Iterator[tuple[str, str]]:
-    """Yield each path whose subtree holds more than its soft limits allow, and how much."""
-    to_visit = [QUOTA] if QUOTA in nodes else []
-    while to_visit:
+def soft_excess(nodes: NodeTable, to_visit: list[str], most: int) -> Iterator[tuple[str, str]]:
+    """Yield each path whose subtree holds more than its soft limits allow, and how much.
+
+    It looks at `most` of the nodes that quotas are made of. `to_visit` is [QUOTA] at first, and
+    afterwards what is left for the next call; the tree may change between calls.
+    """
+    while to_visit and most > 0:
+        most -= 1
         place = to_visit.pop()
-        to_visit += nodes[place].children or ()
+        stats = nodes.get(place)
+        if stats is None:
+            continue
+        to_visit += stats.children or ()
         path = watched_by(place)
         bounds = None if path is None else nodes.get(f"{QUOTA}{path}{_LIMITS}")
         if path is None or bounds is None:
             continue
-        used = usage_in(nodes[place], versions.NEWEST)
+        used = usage_in(stats, versions.NEWEST)
         soft = _numbers_of(bounds.data, versions.NEWEST)
         for name, amount in (("count", used.node_count), ("bytes", used.data_bytes)):
             limit = soft.get(name, NO_LIMIT)

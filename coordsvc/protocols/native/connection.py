@@ -103,14 +103,9 @@ class Connection(Client, Talk):
         if self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
             self._cut_watches()
             return
-        hall = self._hall
-        message = hall.events.encode(watch_id, event)
+        message = self._hall.events.encode(watch_id, event)
         self.unsent_bytes += len(message if type(message) is bytes else event.data or b"")
-        self._outbox.append(message)
-        self._packed = True
-        if not (self.told or self._dirty):
-            self.told = True
-            hall.told.append(self)
+        self._tell(message)
 
     def watch_lost(self, watch_id: int, code: int, revision: Index) -> None:
         """Tell that a watch has ended."""
@@ -124,8 +119,8 @@ class Connection(Client, Talk):
 
     def leader_changed(self, leader: NodeId | None, term: Term) -> None:
         """Pass on who leads, and who the members are."""
-        if self._stage >= OPEN:
-            self._send(self._hall.news_of(leader, term))
+        if OPEN <= self._stage < CLOSED:
+            self._tell(self._hall.news_of(leader, term))
 
     def _cut_watches(self) -> None:
         """The client does not read: end its watches, so that memory stays bounded."""
@@ -145,6 +140,14 @@ class Connection(Client, Talk):
             self._dirty = True
             self._hall.dirty.append(self)
         self._outbox.append(message)
+
+    def _tell(self, message: list[Value] | bytes) -> None:
+        """Send what thousands may get at once: it waits for its slice, or for an answer."""
+        self._outbox.append(message)
+        self._packed = True
+        if not (self.told or self._dirty):
+            self.told = True
+            self._hall.told.append(self)
 
     def data_to_send(self) -> bytes:
         """Return the frames that hold everything gathered since the last call."""

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from coordsvc.base.ids import Millis, NodeId, SessionId, Term
+from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.events import EventEncoder
@@ -53,6 +54,8 @@ class Hall:
     """How many were taken, by operation: a list, because it is on the path of every request."""
     failures: dict[int, int] = field(default_factory=dict)
     """How many were answered with each code but OK."""
+    _news: bytes = b""
+    _news_about: tuple[int, NodeId | None, Term] = (-1, None, 0)
 
     def timeout_ms_for(self, wanted_ms: Millis) -> Millis:
         """Return the session timeout of a client that wants this one; 0: whatever is usual."""
@@ -77,10 +80,14 @@ class Hall:
             self.servers(),
         ]
 
-    def news_of(self, leader: NodeId | None, term: Term) -> list[Value]:
-        """Return the message that tells who leads, and who the members are."""
-        address = self.address_of(leader) if leader else ""
-        return [ops.LEADER, leader or "", address, term, self.servers()]
+    def news_of(self, leader: NodeId | None, term: Term) -> bytes:
+        """Return the message that tells who leads and who the members are, packed once for all."""
+        about = self.replica.desk.tellings, leader, term
+        if about != self._news_about:
+            address = self.address_of(leader) if leader else ""
+            self._news = pack([ops.LEADER, leader or "", address, term, self.servers()])
+            self._news_about = about
+        return self._news
 
     def count_failure(self, code: int) -> None:
         """Count a request that was not carried out as asked."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Final
 
 from aiohttp import web
@@ -26,6 +27,8 @@ from coordsvc.server.local import Local
 
 CLAIMS_MAX: Final = 10_000
 """Who holds a lock or waits for one: behind so many a page ends, whatever its limit."""
+LISTED_MAX: Final = 1_000
+"""Of one lock's holders in a list of locks, and of its waiters."""
 
 
 class Locks:
@@ -65,10 +68,13 @@ class Locks:
                 more = page[len(shown) - 1]
                 break
             live = machine.locks.by_path[path]
-            claims = (*live.holders.values(), *live.queue.values())
+            claims = (
+                *islice(live.holders.values(), LISTED_MAX),
+                *islice(live.queue.values(), LISTED_MAX),
+            )
             room -= len(claims)
             room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
-            shown.append(views.lock(machine, path))
+            shown.append(views.lock(machine, path, LISTED_MAX))
         return web.json_response({"locks": shown, "next": more})
 
     async def lock(self, request: web.Request) -> web.Response:

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterable
+from itertools import islice
 from typing import TypeAlias
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Millis
 from coordsvc.base.vocabulary import messages, ops
 from coordsvc.state.locks import Claim, Lock
@@ -44,14 +46,16 @@ def data(value: bytes | None) -> Json:
         return {"value": base64.b64encode(value).decode(), "encoding": "base64"}
 
 
-def lock(machine: StateMachine, path: str) -> Json:
-    """Return who holds the lock of a node and who waits, in the order they will be served."""
+def lock(machine: StateMachine, path: str, most: int = limits.LOCK_QUEUE_MAX) -> Json:
+    """Return who holds the lock of a node and who waits, in order; of each the first `most`."""
     live = machine.locks.by_path.get(path) or Lock()
     closed = live.free_at_ms > machine.time_ms
     return {
         "path": path,
-        "holders": _claims(machine, live.holders.values()),
-        "waiters": _claims(machine, live.queue.values()),
+        "holders": _claims(machine, islice(live.holders.values(), most)),
+        "waiters": _claims(machine, islice(live.queue.values(), most)),
+        "holders_total": len(live.holders),
+        "waiters_total": len(live.queue),
         "free_at": live.free_at_ms if closed else None,
     }
 

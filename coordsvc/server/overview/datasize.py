@@ -8,12 +8,15 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Final
 
+from coordsvc.base.paths import ROOT
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.node_table import NodeTable
 from coordsvc.state.znode import Znode
 
 AT_ONCE: Final = 20_000
 """So many nodes are counted within 5 ms."""
+IN_A_TURN: Final = 2_000
+"""Of a large tree, which no cache holds."""
 FRESH_S: Final = 30.0
 
 
@@ -47,14 +50,16 @@ class DataSize:
         return self._known
 
     async def _count(self, nodes: NodeTable) -> None:
-        total = 0
-        for part in nodes.parts():
-            paths = list(part)
-            for at in range(0, len(paths), AT_ONCE):
-                for path in paths[at : at + AT_ONCE]:
-                    node = part.get(path)
-                    if node is not None:
-                        total += len(path) + len(node.data or b"")
+        """Walk the tree: to copy the keys of its table would take 40 ms for a million."""
+        total, visited, to_visit = 0, 0, [ROOT]
+        while to_visit:
+            visited += 1
+            path = to_visit.pop()
+            node = nodes.get(path)
+            if node is not None:
+                total += len(path) + len(node.data or b"")
+                to_visit += node.children or ()
+            if visited % IN_A_TURN == 0:
                 await asyncio.sleep(0)
         self._known = total
         self._counted_at = time.monotonic()

@@ -275,6 +275,7 @@ def _user_name() -> str:
 
 def _open_files() -> int:
     try:
-        return len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - only their number matters
+        folder = Path("/proc/self/fd")  # from Linux 6.2 on its size is their number
+        return folder.stat().st_size or len(os.listdir(folder))  # noqa: PTH208 - only how many
     except OSError:
         return -1

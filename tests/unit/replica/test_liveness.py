@@ -3,7 +3,7 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coordsvc.replica.liveness import Liveness
+from coordsvc.replica.liveness import SPARE_DEADLINES, Liveness
 
 
 def leading(now=0, **timeouts):
@@ -121,3 +121,13 @@ def test_a_session_that_goes_on_with_a_shorter_timeout_lapses_by_that():
     liveness.opened(7, 10_000, 0)
     liveness.opened(7, 1_000, 100)
     assert [now for now in range(0, 2_000, 100) if liveness.lapse(now)] == [1_100]
+
+
+def test_sessions_that_have_ended_are_not_kept_until_they_would_have_lapsed():
+    liveness = leading(s1=100, s2=100)
+    liveness.heard(2, 30)
+    for session in range(3, 3 * SPARE_DEADLINES):
+        liveness.opened(session, 3_600_000, 40)
+        liveness.ended(session)
+    assert len(liveness._heap) < 1.1 * SPARE_DEADLINES
+    assert [liveness.lapse(now) for now in (99, 100, 129, 130)] == [[], [1], [], [2]]

@@ -256,6 +256,16 @@ def test_positions_are_those_in_the_queue_whatever_came_and_went(cell):
         assert told == list(range(len(told)))
 
 
+def test_who_waits_for_another_lock_does_not_have_a_queue_listed_anew(cell):
+    session = cell.open()
+    last = {path: cell.acquire(session, path).revision for path in ("/l", "/m", "/l", "/m")}
+    listings = []
+    for path in ("/l", "/m", "/l"):
+        queries.lock_state(cell.machine, path, last[path])
+        listings.append(cell.machine.locks.by_path[path]._listed)
+    assert listings[0] is listings[2] is not None
+
+
 def test_a_token_is_valid_while_its_claim_holds(cell):
     session = cell.open()
     held = cell.acquire(session, "/l").revision

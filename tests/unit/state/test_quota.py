@@ -105,7 +105,7 @@ def test_where_soft_limits_are_exceeded_can_be_asked(cell, session):
     set_quota(cell, session, "/a", b"count=1,bytes=-1")
     set_quota(cell, session, "/b", b"count=-1,bytes=4")
     set_quota(cell, session, "/c", b"count=2,bytes=5")
-    found = dict(quota.soft_excess(cell.machine.tree.nodes))
+    found = dict(quota.soft_excess(cell.machine.tree.nodes, [QUOTA], 100))
     assert found == {"/a": "count 2 of 1", "/b": "bytes 5 of 4"}
 
 

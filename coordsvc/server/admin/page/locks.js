@@ -57,7 +57,6 @@ function showMore() {
 function group(lock) {
   const { path, holders, waiters, free_at: freeAt } = lock;
   const shown = open.has(path) ? waiters : waiters.slice(0, WAITERS_SHOWN);
-  const hidden = waiters.length - shown.length;
   const closed = freeAt === null ? null : Math.max(0, freeAt - now());
   return h(
     "tbody",
@@ -79,19 +78,22 @@ function group(lock) {
         h("td", { colspan: "4" }, `Closed for ${duration(closed)}: its holder vanished.`),
       ),
     holders.map((one) => row(one.shared ? "shares" : "holds", one)),
+    others(lock.holders_total - holders.length, "share it"),
     shown.map((one, place) => row(place === 0 ? "next" : "then", one)),
-    hidden > 0 &&
-      h(
-        "tr",
-        {},
-        h("td", {}),
-        h(
-          "td",
-          { colspan: "3" },
-          h("button", { onclick: () => (open.add(path), show()) }, `${count(hidden)} more wait`),
-        ),
-      ),
+    others(
+      lock.waiters_total - shown.length,
+      "wait",
+      shown.length < waiters.length && (() => (open.add(path), show())),
+    ),
   );
+}
+
+/** Describe how many are not shown, if any; as a button if there is a way to show more. */
+function others(hidden, what, onclick) {
+  if (hidden === 0) return null;
+  const text = `${count(hidden)} more ${what}`;
+  const told = onclick ? h("button", { onclick }, text) : text;
+  return h("tr", {}, h("td", {}), h("td", { colspan: "3" }, told));
 }
 
 function row(state, claim) {
@@ -111,12 +113,15 @@ function row(state, claim) {
   );
 }
 
-function askToBreak({ path, holders, waiters }) {
-  const who = holders.map((one) => visible(one.client || one.session)).join(", ");
+function askToBreak(lock) {
+  const { path, holders } = lock;
+  const unnamed = lock.holders_total - holders.length;
+  const names = holders.map((one) => visible(one.client || one.session)).join(", ");
+  const who = unnamed > 0 ? `${names} and ${count(unnamed)} more` : names;
   confirm({
     title: `Break ${visible(path)}?`,
     about: [
-      h("p", {}, `The lock is taken from ${who}. `, nextIn(waiters)),
+      h("p", {}, `The lock is taken from ${who}. `, nextIn(lock)),
       h(
         "p",
         {},
@@ -124,7 +129,7 @@ function askToBreak({ path, holders, waiters }) {
         "look first at what the lock protects.",
       ),
     ],
-    check: () => checkHolders(path, holders),
+    check: () => checkHolders(lock),
     does: "Break the lock",
     method: "POST",
     place: `${at("locks", path)}/break`,
@@ -135,16 +140,16 @@ function askToBreak({ path, holders, waiters }) {
 }
 
 /** See that nobody else is met: while a person reads, a lock may go to the next. */
-async function checkHolders(path, expected) {
-  const { holders } = await askLatest(at("locks", path));
-  const tokens = (claims) => String(claims.map((one) => one.token));
-  if (tokens(holders) !== tokens(expected)) {
+async function checkHolders(seen) {
+  const held = ({ holders, holders_total: total }) =>
+    `${total}: ${holders.slice(0, seen.holders.length).map((one) => one.token)}`;
+  if (held(await askLatest(at("locks", seen.path))) !== held(seen)) {
     throw new Refusal(409, "by now it is not held as you have seen it; close this and look again");
   }
 }
 
-function nextIn(waiters) {
+function nextIn({ waiters, waiters_total: total }) {
   if (waiters.length === 0) return "Nobody waits for it.";
   const first = visible(waiters[0].client || waiters[0].session);
-  return `${first} gets it next; ${counted(waiters.length, "waits", "wait")} in all.`;
+  return `${first} gets it next; ${counted(total, "waits", "wait")} in all.`;
 }

@@ -29,6 +29,17 @@ def test_who_leads_is_passed_on(house, guest):
     ]
 
 
+def test_who_leads_is_worded_once_for_all_and_sent_in_slices(house, guest):
+    other = house.guest()
+    other.hello()
+    hall, servers = house.hall, iter([["first:1"], ["second:1"]])
+    hall.servers = lambda: next(servers)
+    for told in ("first:1", "second:1"):  # the members may change under the same leader
+        hall.replica.desk.tell_who_leads("b", 7)
+        assert {guest.talk, other.talk} <= set(hall.told) - set(hall.dirty)
+        assert guest.hear() == other.hear() == [[ops.LEADER, "b", "b.example:1", 7, [told]]]
+
+
 def test_a_client_that_is_gone_is_forgotten(house, guest):
     guest.read(ops.WATCH, "/", ops.WATCH_SUBTREE, 0, False)
     guest.put("/a")

@@ -205,6 +205,19 @@ class TestInABrowser:
         assert asked == ["GET v1/locks/a", "POST v1/locks/a/break"]
         assert list(node.machine.locks.by_path) == ["/b"]
 
+    async def test_who_is_not_listed_is_counted_and_can_lose_a_lock(self, node, tab, monkeypatch):
+        monkeypatch.setattr("coordsvc.server.admin.locks.LISTED_MAX", 1)
+        session = await node.open_session()
+        for shared in (True, True, True, False, False):
+            await node.do(ops.ACQUIRE, "/l", shared, True, 0, "", session=session)
+        await tab.until_shown("#locks", "1 more wait")
+        assert "2 more share it" in await tab.text("#locks")
+        await tab.click("#locks button")
+        assert "tester and 2 more. tester gets it next; 2 wait" in await tab.text("dialog")
+        await tab.click(DOES)
+        await tab.until("!document.querySelector('dialog').open")
+        assert len(node.machine.locks.by_path["/l"].queue) == 1
+
     @pytest.mark.parametrize("passes_on", [False, True])
     async def test_what_was_cancelled_does_nothing_later(self, node, tab, locks, passes_on):
         await tab.value("held = 'v1/locks/a'")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coordsvc.base import limits
+from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import locks
 
 
@@ -45,10 +46,24 @@ async def test_a_page_ends_where_very_many_wait(node, monkeypatch):
     assert second["next"] is None
 
 
+async def test_a_list_of_locks_has_only_the_first_claims_of_each(node, monkeypatch):
+    monkeypatch.setattr(locks, "LISTED_MAX", 2)
+    session = await node.open_session()
+    for shared in (True, True, True, False, False, False, False):
+        await node.do(ops.ACQUIRE, "/l", shared, True, 0, "", session=session)
+    [listed], own = (await node.get("/v1/locks"))[1]["locks"], (await node.get("/v1/locks/l"))[1]
+    assert (listed["holders_total"], listed["waiters_total"]) == (3, 4)
+    assert (len(own["holders"]), len(own["waiters"])) == (3, 4)
+    assert (listed["holders"], listed["waiters"]) == (own["holders"][:2], own["waiters"][:2])
+
+
 async def test_a_node_that_nobody_locked_has_an_idle_lock(node):
     await node.create("/idle")
     _, seen = await node.get("/v1/locks/idle")
-    assert seen == {"path": "/idle", "holders": [], "waiters": [], "free_at": None}
+    assert seen == {
+        "path": "/idle", "holders": [], "waiters": [], "free_at": None,
+        "holders_total": 0, "waiters_total": 0,
+    }  # fmt: skip
     status, _ = await node.get("/v1/locks/none")
     assert status == 404
 

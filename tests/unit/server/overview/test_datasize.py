@@ -13,6 +13,7 @@ def machine_with(count):
     machine = StateMachine()
     for i in range(count):
         machine.tree.nodes[f"/{i}"] = Znode(b"12345" if i else None, 1, 1)
+    machine.tree.nodes["/"].children = dict.fromkeys(f"/{i}" for i in range(count))
     return machine
 
 
@@ -35,6 +36,17 @@ async def test_a_large_one_is_counted_beside_the_service(monkeypatch):
     before = size.of(machine)
     assert before < size_of(machine.tree.nodes.items()), "what was counted is fresh for a while"
     await size.close()
+
+
+async def test_others_have_their_turns_meanwhile(monkeypatch):
+    monkeypatch.setattr(datasize, "AT_ONCE", 10)
+    monkeypatch.setattr(datasize, "IN_A_TURN", 5)
+    machine, size, turns = machine_with(100), DataSize(), 0
+    estimate = size.of(machine)
+    while size.of(machine) == estimate:
+        turns += 1
+        await asyncio.sleep(0)
+    assert turns >= 20
 
 
 async def test_counting_can_be_stopped(monkeypatch):
