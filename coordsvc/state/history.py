@@ -85,6 +85,15 @@ class History:
         events = self._events
         return events[bisect_right(events, revision, self._first, key=_revision_of) :]
 
+    def count_since(self, revision: Index) -> int:
+        """Return how many of the events that are here came after `revision`."""
+        events = self._events
+        return len(events) - bisect_right(events, revision, self._first, key=_revision_of)
+
+    def event_at(self, place: int) -> Event:
+        """Return an event that is here by its place from the end; -1 is the last."""
+        return self._events[place]
+
     def _drop(self) -> None:
         events, at, size = self._events, self._first, self._bytes
         count_max = limits.HISTORY_EVENTS_MAX - limits.HISTORY_EVENTS_MAX // DROP_SHARE

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordsvc.base.ids import Index
 from coordsvc.base.paths import ROOT, parent_of
@@ -15,26 +15,24 @@ from coordsvc.watch.table import BIRTH_AND_DEATH, matches
 FEW: Final = 64
 """So many events are rather looked at one by one."""
 LOOKS_BEFORE_INDEX: Final = 20_000
-"""And so many for all watches at one revision: under load each turn has another, and an index of
-the whole history takes longer to make."""
-
-_Places: TypeAlias = dict[str, list[int]]
-"""Where in the history the events are that a watch of each path hears of; -1 is the last."""
+"""And so many for all watches at one revision: to index the whole history takes longer."""
+INDEXED_MAX: Final = 30_000
+"""An index that has taken so many events is dropped: most have left the history."""
 
 
 class Missed:
     """Finds the events of a history that a watch is told of, without a look at all the others.
 
-    After a change of leader thousands of watches come back in one turn. To hold each of them
+    After a change of leader thousands of watches come back within a few turns. To hold each of them
     against ten thousand events would keep everybody waiting for seconds.
     """
 
-    __slots__ = ("_applied", "_history", "_looks", "_places")
+    __slots__ = ("_applied", "_history", "_indexes", "_looks")
 
     def __init__(self) -> None:
         self._applied: Index = -1
         self._history: History | None = None
-        self._places: dict[int, _Places] = {}  # by mode, as of one revision
+        self._indexes: dict[int, _Index] = {}  # by mode, as of that revision
         self._looks = 0
 
     def since(
@@ -44,33 +42,58 @@ class Missed:
 
         Also if there never was such a revision: whoever saw it saw another history.
         """
-        if revision > applied:
+        if not history.compacted <= revision <= applied:
             return None
-        events = history.since(revision)
-        if events is None:
-            return None
-        if applied != self._applied or history is not self._history:  # a rebuilt state has another
-            self._applied, self._history, self._places, self._looks = applied, history, {}, 0
-        self._looks += len(events)
-        if len(events) <= FEW or self._looks <= LOOKS_BEFORE_INDEX:
-            return [event for event in events if matches(mode, path, event)]
-        places = self._places.get(mode)
-        if places is None:
-            places = self._places[mode] = _places(mode, history.events)
-        here = places.get(path, [])
-        return [events[place] for place in here[bisect_left(here, -len(events)) :]]
+        if applied != self._applied or history is not self._history:
+            self._catch_up(history, applied)
+        count = history.count_since(revision)
+        self._looks += count
+        index = self._indexes.get(mode)
+        if index is None:
+            if count <= FEW or self._looks <= LOOKS_BEFORE_INDEX:
+                return [each for each in history.since(revision) or () if matches(mode, path, each)]
+            index = self._indexes[mode] = _Index(mode)
+            index.extend(history.events)
+        return [history.event_at(place) for place in index.among_the_last(count, path)]
+
+    def _catch_up(self, history: History, applied: Index) -> None:
+        """Keep the indexes where that is cheap: under load each turn has another revision."""
+        indexes, self._indexes = self._indexes, {}
+        if indexes and history is self._history:  # a rebuilt state has another
+            events = history.since(self._applied)
+            for mode, index in indexes.items():
+                if events is not None and index.count + len(events) <= INDEXED_MAX:
+                    index.extend(events)
+                    self._indexes[mode] = index
+        self._applied, self._history, self._looks = applied, history, 0
 
 
-def _places(mode: int, events: list[Event]) -> _Places:
-    places: _Places = {}
-    for place, event in enumerate(events, -len(events)):
-        path = event.path
-        if mode == ops.WATCH_CHILDREN and event.kind not in BIRTH_AND_DEATH:
-            continue
-        places.setdefault(path, []).append(place)
-        while mode != ops.WATCH_NODE and path != ROOT:
-            path = parent_of(path)
-            places.setdefault(path, []).append(place)
-            if mode == ops.WATCH_CHILDREN:
-                break
-    return places
+class _Index:
+    """Which events the watches of one mode hear of, by their path."""
+
+    __slots__ = ("_mode", "_numbers", "count")
+
+    def __init__(self, mode: int) -> None:
+        self._mode = mode
+        self._numbers: dict[str, list[int]] = {}
+        self.count = 0
+
+    def extend(self, events: list[Event]) -> None:
+        """Take the next events, and number them."""
+        mode, numbers = self._mode, self._numbers
+        for number, event in enumerate(events, self.count):
+            path = event.path
+            if mode == ops.WATCH_CHILDREN and event.kind not in BIRTH_AND_DEATH:
+                continue
+            numbers.setdefault(path, []).append(number)
+            while mode != ops.WATCH_NODE and path != ROOT:
+                path = parent_of(path)
+                numbers.setdefault(path, []).append(number)
+                if mode == ops.WATCH_CHILDREN:
+                    break
+        self.count += len(events)
+
+    def among_the_last(self, count: int, path: str) -> list[int]:
+        """Return where those for `path` are among the last `count`; -1 is the very last."""
+        here = self._numbers.get(path, [])
+        return [each - self.count for each in here[bisect_left(here, self.count - count) :]]

@@ -119,11 +119,20 @@ class NativeConversation(Connection):
         if share > 2:  # that was read all the same
             self.rejected(codes.OVERLOADED, "too much was sent before it could be taken up")
 
+    def _hold_but_pings(self, bodies: list[bytes]) -> None:
+        pings = [body for body in bodies if is_ping(body)]
+        self._hold([body for body in bodies if not is_ping(body)] if pings else bodies)
+        for ping in pings:
+            self._request(ping, self._replica.now)
+
     def _take_backlog(self) -> None:
         backlog, self._backlog, self.clogged = self._backlog, None, False
+        bodies = iter(backlog.bodies if backlog else ())
         try:
-            for body in backlog.bodies if backlog else ():
+            for body in bodies:
                 self._request(body, self._replica.now)
+                if self._stage == HOLDING:  # thousands may be behind it: not a call for each
+                    self._hold_but_pings(list(bodies))
         except FrameError as error:  # the replica that called must not pay for it
             self.rejected(codes.BAD_FRAME, str(error))
 

@@ -18,6 +18,8 @@ from coordsvc_client.wire import codes, ops
 
 _EVENT_BYTES: Final = 128
 """To tell an event takes as long as to pack so many bytes of a listing."""
+_RESUME_BYTES: Final = 1_024
+"""The same for a watch that comes back, also if it has missed nothing: a fleet has 100,000."""
 
 
 def must_wait(hall: Hall, watch: Watch) -> bool:
@@ -38,6 +40,7 @@ def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]
     missed: list[Event] | None = []
     if watch.since:
         history, applied = replica.machine.history, replica.applied
+        hall.crowd.room -= _RESUME_BYTES
         missed = hall.missed.since(
             watch.since, watch.mode, watch.path, history=history, applied=applied
         )

@@ -1,11 +1,13 @@
 """What watches that come back have missed: the same as a look at every event would find."""
 
+from itertools import product
 from unittest.mock import patch
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.events import Event
 from coordsvc.state.history import History
@@ -46,6 +48,33 @@ def test_a_watch_is_told_what_each_event_by_itself_would_say(changes, since):
             assert found == [each for each in history.since(since) if matches(mode, path, each)]
 
 
+@given(
+    steps=st.lists(
+        st.tuples(st.integers(0, 40), st.integers(0, 40), st.booleans()), min_size=2, max_size=12
+    ),
+    chance=st.randoms(use_true_random=True),
+)
+@patch.object(module, "FEW", 2)
+@patch.object(module, "INDEXED_MAX", 90)
+@patch.object(limits, "HISTORY_EVENTS_MAX", 32)
+def test_it_stays_so_while_events_come_and_go(steps, chance):
+    history, missed, applied = History(), Missed(), 0
+    for revisions, back, forgets in steps:
+        if forgets and revisions % 4 == 0:
+            history.forget(applied)
+        for _ in range(revisions):
+            applied += 1
+            for path in chance.sample(PATHS, chance.randrange(3)):
+                kind = chance.choice((ops.CREATED, ops.CHANGED, ops.DELETED))
+                history.append(Event(kind, path, applied, (), b""))
+        since = max(0, applied - back)
+        events = history.since(since)
+        for mode, path in product(chance.sample(MODES, 2), PATHS):
+            due = None if events is None else [each for each in events if matches(mode, path, each)]
+            assert missed.since(since, mode, path, history=history, applied=applied) == due
+        assert all(index.count <= 90 for index in missed._indexes.values())
+
+
 def test_what_came_after_a_revision_that_is_not_there_yet_nobody_knows():
     history, missed = history_of([(ops.CREATED, "/a")]), Missed()
     assert missed.since(1, ops.WATCH_NODE, "/a", history=history, applied=1) == []
@@ -81,8 +110,9 @@ def test_an_index_is_made_only_when_many_come_back_at_one_revision(monkeypatch):
     monkeypatch.undo()
     history, missed = history_of([(ops.CREATED, "/a")] * 1_000, per_revision=1), Missed()
     few = LOOKS_BEFORE_INDEX // 500
-    with patch.object(module, "_places", wraps=module._places) as indexed:
-        for applied, watches, indexes in ((1_000, few, 0), (1_001, few, 0), (1_002, 3 * few, 1)):
+    rounds = ((1_000, few, 0), (1_001, few, 0), (1_002, 3 * few, 1), (1_003, 3 * few, 1))
+    with patch.object(module, "_Index", wraps=module._Index) as indexed:
+        for applied, watches, indexes in rounds:
             for _ in range(watches):
                 found = missed.since(500, ops.WATCH_SUBTREE, "/", history=history, applied=applied)
                 assert found == history.events[500:]

@@ -1,5 +1,6 @@
 """Many watches that come back at once."""
 
+import msgpack
 import pytest
 
 from coordsvc.base import limits
@@ -84,6 +85,19 @@ def test_what_is_behind_two_waits_for_both(house, guest, since):
     house.turn()
     read = guest.read(ops.GET, "/b", consistency=ops.STALE)
     assert told(guest.hear()) == [one, "/a", two, "/b", read]
+
+
+def test_those_that_missed_nothing_take_turns_too_and_a_ping_passes_them(house, guest, since):
+    house.hall.crowd.room = 0
+    serials = [
+        guest.read(ops.WATCH, "/quiet", ops.WATCH_NODE, since, False, consistency=ops.SEQUENTIAL)
+        for _ in range(3)
+    ]
+    ping = 99  # as if it had come with them behind the greeting
+    guest.talk._hold([msgpack.packb([ops.PING, ping, ops.STALE, 0])])
+    for due in ([serials[0], ping], [serials[1]], [serials[2]]):
+        house.hall.crowd.go_on()
+        assert told(guest.sent()) == due
 
 
 def test_one_without_a_past_does_not_wait(house, guest, since):
