@@ -20,6 +20,7 @@ from coordsvc_client.greeting import Greeting, Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call
 from coordsvc_client.moves import Moves
+from coordsvc_client.patience import patience
 from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
 from coordsvc_client.tcp import Dial
 from coordsvc_client.upload import FEW, Upload
@@ -358,7 +359,7 @@ class Link:
     ) -> tuple[Wire, Address] | None:
         wire = Wire(self)
         try:
-            async with asyncio.timeout(patience_s):
+            async with patience(patience_s):
                 await self._dial(lambda: wire, address.host, address.port)
         except (OSError, TimeoutError, ValueError) as error:  # ValueError: no name of a host
             self.fault = f"{address}: {str(error) or 'no answer'}"

@@ -21,6 +21,7 @@ ASK_AGAIN_MS: Final = 1_000  # a confirmation not answered for so long is asked 
 SLOW_ASK_AGAIN_MS: Final = 10_000  # the same once an answer that seemed lost was only late
 READ_PATIENCE_MS: Final = 5_000  # a read waits so long for this replica to catch up
 ANSWER_MS: Final = 200  # within which a leader that is well is heard and has answered a round
+GREETINGS_PER_TURN_MAX: Final = 64  # each lets in a client, and all it has sent behind that
 
 Waiting: TypeAlias = tuple[Client, int, object]
 """Who asked, the serial, and what the conversation will be given to serve."""
@@ -194,7 +195,7 @@ class ReadQueue:
         return unheard_ms if self._trust_until <= now else unheard_ms // 2
 
     def serve(self, applied: Index) -> None:
-        """Serve what the state is new enough for."""
+        """Serve what the state is new enough for; of greetings some may be left `are_ripe`."""
         if not self.behind:
             return
         self._drop_gone()
@@ -202,9 +203,18 @@ class ReadQueue:
         if not ripe:
             return
         self.behind = deque(group for group in self.behind if group[0] > applied)
-        for _index, _give_up, reads in ripe:
-            for client, _serial, read in reads:
+        room = GREETINGS_PER_TURN_MAX
+        for index, give_up, reads in ripe:
+            later: list[Waiting] = []
+            for client, serial, read in reads:
+                if serial == 0 and not client.session:  # a greeting
+                    room -= 1
+                    if room < 0:
+                        later.append((client, serial, read))
+                        continue
                 client.serve(read)
+            if later:
+                self.behind.append((index, give_up, later))
 
     def give_up(self, now: Millis) -> list[Waiting]:
         """Return, and forget, the reads whose revision did not come in time."""

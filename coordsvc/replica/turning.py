@@ -161,7 +161,7 @@ class Turning:
         """Apply what is decided and answer who waits for it.
 
         Returns whether another turn is wanted at once: what was gathering, or came behind a
-        greeting, or a snapshot that is due.
+        greeting, greetings for which there was no room, or a snapshot that is due.
         """
         if not self.health.halted:
             machine, compaction = self.machine, self.snapshots.compaction
@@ -175,6 +175,8 @@ class Turning:
                 self._log_may_be_long = False
                 if self.snapshots.shorten(machine, now, self.health.room.alarm, self._effects):
                     return True
+            if self.reads.behind and self.reads.are_ripe(machine.revision):
+                return True
         unsent = bool(self.desk.outgoing or self.reads.unasked)
         return self._proposals.held or self._lacking or (unsent and self.raft.leader is not None)
 

@@ -31,6 +31,23 @@ async def test_an_address_that_cannot_even_be_asked_for_is_passed_over():
 
 
 @virtual
+async def test_a_program_whose_loop_is_held_again_and_again_gets_its_connection():
+    cluster, loop = FakeCluster(), asyncio.get_running_loop()
+    dial = cluster.dial
+
+    async def in_long_turns(factory, host, port):
+        for _ in range(4):
+            loop.jumping.now += 0.5
+            await asyncio.sleep(0)
+        await asyncio.sleep(0)
+        return await dial(factory, host, port)
+
+    cluster.dial = in_long_turns
+    c = await cluster.connect(timeout=60)
+    await c.close()
+
+
+@virtual
 async def test_servers_that_agree_on_keys_with_many_are_given_time():
     cluster = FakeCluster(("n1", "n2"))
     dial, attempts = cluster.dial, []

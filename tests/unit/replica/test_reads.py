@@ -3,7 +3,12 @@
 import pytest
 
 from coordsvc.base.vocabulary import ops
-from coordsvc.replica.reads import ASK_AGAIN_MS, ReadQueue, is_served_at_once
+from coordsvc.replica.reads import (
+    ASK_AGAIN_MS,
+    GREETINGS_PER_TURN_MAX,
+    ReadQueue,
+    is_served_at_once,
+)
 
 
 class Reader:
@@ -298,3 +303,17 @@ def test_whom_the_leader_was_told_of_in_vain_it_is_told_of_again():
     queue.confirmed(last, 1, lapsed=[], give_up=9_000)
     queue.ask_again()
     assert queue.ask(9_000)[1] == []
+
+
+def test_greetings_take_turns_in_their_order_and_other_reads_pass_them():
+    queue, stranger, known = ReadQueue(), Reader(0), Reader(1)
+    count = 2 * GREETINGS_PER_TURN_MAX + 1
+    for number in range(count):
+        queue.add(stranger, 0, number)
+        queue.add(known, 0, number)
+    queue.confirmed(queue.ask(0)[0], 7, lapsed=[], give_up=100)
+    for due in (GREETINGS_PER_TURN_MAX, 2 * GREETINGS_PER_TURN_MAX, count):
+        assert queue.are_ripe(7)
+        queue.serve(7)
+        assert (stranger.served, known.served) == (list(range(due)), list(range(count)))
+    assert not queue.behind

@@ -1,6 +1,8 @@
 """What goes to a native client, with a real replica behind it."""
 
 from coordsvc.base import limits
+from coordsvc.protocols.native.reads import Attach
+from coordsvc.replica.reads import GREETINGS_PER_TURN_MAX
 from coordsvc_client.wire import ops
 from tests.unit.protocols.native.conftest import SERVERS
 
@@ -38,6 +40,18 @@ def test_who_leads_is_worded_once_for_all_and_sent_in_slices(house, guest):
         hall.replica.desk.tell_who_leads("b", 7)
         assert {guest.talk, other.talk} <= set(hall.told) - set(hall.dirty)
         assert guest.hear() == other.hear() == [[ops.LEADER, "b", "b.example:1", 7, [told]]]
+
+
+def test_greetings_beyond_a_turn_s_share_ask_for_the_next(house, guest):
+    replica, served = house.replica, []
+    for _ in range(GREETINGS_PER_TURN_MAX + 1):
+        other = house.guest().talk
+        replica.reads.add_behind(other, 0, Attach(guest.talk.session + 99, b""), 0, 10**9)
+        served.append(other)
+    assert replica.catch_up(house.now)
+    assert [each.closed for each in served[-2:]] == [True, False]
+    assert not replica.catch_up(house.now)
+    assert served[-1].closed
 
 
 def test_a_client_that_is_gone_is_forgotten(house, guest):
