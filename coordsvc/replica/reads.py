@@ -195,7 +195,7 @@ class ReadQueue:
         return unheard_ms if self._trust_until <= now else unheard_ms // 2
 
     def serve(self, applied: Index) -> None:
-        """Serve what the state is new enough for; of greetings some may be left `are_ripe`."""
+        """Serve what the state is new enough for; greetings beyond a turn's share stay ripe."""
         if not self.behind:
             return
         self._drop_gone()

@@ -50,7 +50,7 @@ class DataSize:
         return self._known
 
     async def _count(self, nodes: NodeTable) -> None:
-        """Walk the tree: to copy the keys of its table would take 40 ms for a million."""
+        """Walk the tree: to copy the keys of its table would be a pause of its own."""
         total, visited, to_visit = 0, 0, [ROOT]
         while to_visit:
             visited += 1
