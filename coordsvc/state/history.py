@@ -80,13 +80,13 @@ class History:
 
     def since(self, revision: Index) -> list[Event] | None:
         """Return the events after `revision`; None if some of them are no longer here."""
+        count = self.count_since(revision)
+        return None if count is None else self._events[len(self._events) - count :]
+
+    def count_since(self, revision: Index) -> int | None:
+        """Return how many these are, without a copy of them."""
         if revision < self.compacted:
             return None
-        events = self._events
-        return events[bisect_right(events, revision, self._first, key=_revision_of) :]
-
-    def count_since(self, revision: Index) -> int:
-        """Return how many of the events that are here came after `revision`."""
         events = self._events
         return len(events) - bisect_right(events, revision, self._first, key=_revision_of)
 

@@ -42,11 +42,11 @@ class Missed:
 
         Also if there never was such a revision: whoever saw it saw another history.
         """
-        if not history.compacted <= revision <= applied:
+        count = history.count_since(revision)
+        if count is None or revision > applied:
             return None
         if applied != self._applied or history is not self._history:
             self._catch_up(history, applied)
-        count = history.count_since(revision)
         self._looks += count
         index = self._indexes.get(mode)
         if index is None:

@@ -339,8 +339,8 @@ def resumed_watch_without_what_was_missed(patch: pytest.MonkeyPatch) -> None:
 def cut_history_not_told(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(
         History,
-        "since",
-        lambda self, revision: [each for each in self.events if each.revision > revision],
+        "count_since",
+        lambda self, revision: sum(each.revision > revision for each in self.events),
     )
 
 
