@@ -15,6 +15,7 @@ from typing import NoReturn
 from coordsvc.base.compiled import is_compiled
 from tests.bench import (
     against,
+    crowds,
     failover,
     fanout,
     growth,
@@ -98,6 +99,7 @@ SUBJECTS: dict[str, tuple[Action, str]] = {
     "watch": (watch, "one write to the last of many watchers"),
     "sessions": (memory.sessions, "10,000 idle sessions: memory, cost while writing"),
     "failover": (failover.main, "outage of writes when the leader is killed, or falls silent"),
+    "crowds": (crowds.main, "that outage among many clients, who write, idle or watch"),
     "restart": (start.restart, "all three restarted with 100,000 nodes"),
     "memory": (memory.nodes, "idle memory; memory per node of 100 bytes"),
     "start": (start.start, "from exec to the first write"),

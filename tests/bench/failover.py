@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import argparse
 import random
-import signal
 import time
 from itertools import pairwise
 from pathlib import Path
 from statistics import median
-from typing import cast
+from typing import Literal, TypeAlias, cast
 
-from coordsvc.cli.localcluster import STOPPED
 from tests.bench.generator import LoadGenerator
 from tests.bench.nodes import Nodes
 from tests.bench.workloads import VALUE_BYTES, fill_keys
@@ -23,6 +21,8 @@ from tests.bench.workloads import VALUE_BYTES, fill_keys
 BEFORE_S = 1.5
 AFTER_S = 6.0
 SETTLE_S = 1.0
+
+Change: TypeAlias = Literal["kill -9", "silence", "hand-over"]
 
 
 def outage_s(signalled: float, moments: list[float], ended: float) -> float:
@@ -38,35 +38,48 @@ def outage_s(signalled: float, moments: list[float], ended: float) -> float:
 def outages(folder: Path, *, rounds: int, silent: bool) -> list[float]:
     """Return the outages of `rounds` deaths of leaders, in seconds."""
     found = []
+    change: Change = "silence" if silent else "kill -9"
     with Nodes(folder / "failover") as nodes, LoadGenerator() as generator:
         fill_keys(generator, nodes)
         for _ in range(rounds):
             leader = nodes.leader()
-            generator.start(
-                "steady",
-                addresses=nodes.addresses,
-                measure_s=BEFORE_S + AFTER_S,
-                value_bytes=VALUE_BYTES,
-            )
-            time.sleep(BEFORE_S + random.random() / 4)
-            signalled = time.time()
-            if silent:
-                nodes.pause(leader)
-            else:
-                nodes.nodes[leader].send(signal.SIGKILL)
-            answer = generator.answer()
-            moments, ended = cast("list[float]", answer["moments"]), float(str(answer["ended"]))
-            found.append(outage_s(signalled, moments, ended))
-            _bring_back(nodes, leader, silent=silent)
+            begin_writing(generator, nodes.addresses)
+            found.append(outage_seen(generator, unseat(nodes, leader, change)))
+            bring_back(nodes, leader, change)
     return found
 
 
-def _bring_back(nodes: Nodes, name: str, *, silent: bool) -> None:
-    if silent:
-        nodes.resume(name)
+def begin_writing(generator: LoadGenerator, addresses: list[str]) -> None:
+    """Start the writer; return when it has written for a while, at any moment of a heartbeat."""
+    generator.start(
+        "steady", addresses=addresses, measure_s=BEFORE_S + AFTER_S, value_bytes=VALUE_BYTES
+    )
+    time.sleep(BEFORE_S + random.random() / 4)
+
+
+def unseat(nodes: Nodes, leader: str, change: Change) -> float:
+    """Have the leader lead no more; return when that was begun, in seconds since 1970."""
+    signalled = time.time()
+    if change == "silence":
+        nodes.pause(leader)
+    elif change == "kill -9":
+        nodes.kill(leader)
     else:
-        nodes.nodes[name].wait(time.monotonic() + 5)
-        nodes.nodes[name].state = STOPPED
+        nodes.http(leader, "/v1/cluster/leader", method="POST", body={})
+    return signalled
+
+
+def outage_seen(generator: LoadGenerator, signalled: float) -> float:
+    """Wait for the writer to end; return its outage, in seconds."""
+    answer = generator.answer()
+    return outage_s(signalled, cast("list[float]", answer["moments"]), float(str(answer["ended"])))
+
+
+def bring_back(nodes: Nodes, name: str, change: Change) -> None:
+    """Undo what `unseat` did to a node."""
+    if change == "silence":
+        nodes.resume(name)
+    elif change == "kill -9":
         nodes.restart(name)
     time.sleep(SETTLE_S)
     nodes.leader()

@@ -44,6 +44,11 @@ class LoadGenerator:
         assert self._process.stdout is not None
         self._process.stdout.close()
 
+    @property
+    def pid(self) -> int:
+        """Return its process."""
+        return self._process.pid
+
     def start(self, do: str, **job: object) -> None:
         """Have a job begun. `answer` has to follow."""
         assert self._process.stdin is not None

@@ -27,6 +27,7 @@ from tests.bench.crowd import REQUEST_S, SESSION_S, close_clients, connect_clien
 from tests.bench.figures import quantile
 from tests.bench.flows import FLOWS, Json, Run, key
 from tests.bench.tally import Tally
+from tests.bench.throng import Throng
 
 FILL_WINDOW = 512
 ATTEMPT_S = 2.0
@@ -182,14 +183,17 @@ class Generator:
         }
 
     async def steady(self, job: Json) -> Json:
-        """Write one after another for some seconds with all addresses known; say when each came.
+        """Write one after another for some seconds, staying at a lone address; say when each came.
 
         The moments are seconds since 1970, to be compared with that of a signal sent meanwhile.
         """
         await self.drop_clients({})
         moments: list[float] = []
         errors = 0
-        async with connect(",".join(_addresses(job)), timeout=REQUEST_S) as client:
+        addresses = _addresses(job)
+        async with connect(
+            addresses, timeout=REQUEST_S, prefer_leader=len(addresses) > 1
+        ) as client:
             value = b"v" * int(str(job["value_bytes"]))
             until = time.time() + float(str(job["measure_s"]))
             number = 0
@@ -326,7 +330,7 @@ def _pids(job: Json) -> dict[str, int]:
 async def serve() -> None:
     """Carry out jobs until the input ends."""
     proc.raise_file_limit()
-    generator = Generator()
+    generator, throng = Generator(), Throng()
     jobs: dict[str, Callable[[Json], Coroutine[None, None, Json]]] = {
         "loop": generator.loop,
         "fill": generator.fill,
@@ -339,6 +343,9 @@ async def serve() -> None:
         "replace_connections": generator.replace_connections,
         "replace_nodes": generator.replace_nodes,
         "drop_clients": generator.drop_clients,
+        "gather": throng.gather,
+        "fared": throng.fared,
+        "disperse": throng.disperse,
     }
     loop = asyncio.get_running_loop()
     while line := await loop.run_in_executor(None, sys.stdin.readline):
