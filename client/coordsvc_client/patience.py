@@ -11,8 +11,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-STEPS: Final = 8
-"""The time passes in so many steps, of which a turn of the loop takes one at most."""
+STEPS: Final = 16
+"""The time passes in so many steps, of which a turn of the loop takes one at most.
+A connection with TLS has taken up to nine turns."""
 
 
 @asynccontextmanager
@@ -24,12 +25,13 @@ async def patience(seconds: float) -> AsyncIterator[None]:
 
     """
     loop = asyncio.get_running_loop()
+    end = loop.time() + seconds
     timer: asyncio.TimerHandle
 
     def step(left: int) -> None:
         nonlocal timer
         if left:
-            timer = loop.call_later(seconds / STEPS, step, left - 1)
+            timer = loop.call_at(end - (left - 1) * seconds / STEPS, step, left - 1)
         else:
             limit.reschedule(loop.time())
 

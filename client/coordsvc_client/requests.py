@@ -26,6 +26,8 @@ BACKLOG_MAX: Final = 100_000
 """Requests without an answer, sent or not; no more should be asked."""
 TIDY_SLACK: Final = 256
 """Requests given up that are not worth a clean-up."""
+SWEPT_PER_MS: Final = 1_000
+"""For so many open requests the next look at all deadlines is put off by a millisecond."""
 RETRY_MS_MIN: Final = 20
 RETRY_MS_MAX: Final = 500
 MUTATION: Final = -1
@@ -387,4 +389,5 @@ class RequestQueue:
             self._end(late, codes.TIMED_OUT, None)
         finally:
             self._tidy()
-            self._next_sweep = min((r.deadline for r in self.open.values()), default=NEVER)
+            first = min((r.deadline for r in self.open.values()), default=NEVER)
+            self._next_sweep = max(first, now + len(self.open) // SWEPT_PER_MS)

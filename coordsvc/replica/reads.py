@@ -203,7 +203,7 @@ class ReadQueue:
         if not ripe:
             return
         self.behind = deque(group for group in self.behind if group[0] > applied)
-        room = GREETINGS_PER_TURN_MAX
+        room, left = GREETINGS_PER_TURN_MAX, 0
         for index, give_up, reads in ripe:
             later: list[Waiting] = []
             for client, serial, read in reads:
@@ -213,8 +213,9 @@ class ReadQueue:
                         later.append((client, serial, read))
                         continue
                 client.serve(read)
-            if later:
-                self.behind.append((index, give_up, later))
+            if later:  # ahead of what is not ripe yet: that came after them
+                self.behind.insert(left, (index, give_up, later))
+                left += 1
 
     def give_up(self, now: Millis) -> list[Waiting]:
         """Return, and forget, the reads whose revision did not come in time."""

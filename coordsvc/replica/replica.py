@@ -64,6 +64,12 @@ class Replica(Turning):
         else:
             self.desk.touched[session] = None
 
+    def touch_by_greeting(self, session: SessionId, password: bytes, now: Millis) -> None:
+        """Take a greeting for a sign of life as it comes: it may wait behind thousands."""
+        known = self.machine.sessions.by_id.get(session)
+        if known is not None and known.password == password:
+            self.touch(session, now)
+
     def submit(self, client: Client, serial: Serial, command: bytes) -> None:
         """Propose a mutation of an attached client, or forward it to the leader.
 

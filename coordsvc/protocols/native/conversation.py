@@ -154,6 +154,7 @@ class NativeConversation(Connection):
             # What it holds is not kept up to date. With a session, the lack of a leader tells.
             self.rejected(codes.BEHIND, self._replica.members.gate.standing)
         elif hello.session > 0:
+            self._replica.touch_by_greeting(hello.session, hello.password, now)
             self._replica.read(
                 self,
                 0,

@@ -54,6 +54,7 @@ class Connecting:
         """Have a session opened for `talk`, or look first whether the one it wants is there."""
         hall, request = self._hall, self._asked
         if request.session:
+            hall.replica.touch_by_greeting(request.session, request.password, now)
             hall.replica.read(
                 talk, 0, request, consistency=ops.LINEARIZABLE, min_revision=0, now=now
             )

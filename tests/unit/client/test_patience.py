@@ -43,3 +43,19 @@ async def test_long_turns_count_as_a_step_each():
     with pytest.raises(TimeoutError):
         await be_busy()
     assert STEPS <= turns <= 3 * STEPS  # a timer may be seen a turn after it is due
+
+
+@virtual
+async def test_the_delays_of_the_steps_do_not_add_up():
+    loop = asyncio.get_running_loop()
+    began = loop.time()
+
+    async def be_busy():
+        async with patience(1.5):
+            while True:
+                loop.jumping.now += 0.05
+                await asyncio.sleep(0)
+
+    with pytest.raises(TimeoutError):
+        await be_busy()
+    assert loop.time() - began < 2

@@ -348,3 +348,13 @@ def test_an_insistent_request_outlives_its_deadline_and_calls_back_once():
     assert sent(requests) == [[ops.RELEASE, 1, 1, "/l", 5]]
     requests.fail_mutations("the session has ended")
     assert (answers, requests.open) == ([codes.OUTCOME_UNKNOWN], {})
+
+
+def test_many_deadlines_are_not_all_looked_at_in_each_millisecond():
+    requests, answers = RequestQueue(), []
+    for deadline in range(20_001):
+        requests.read(ops.GET, ("/a",), record(answers), deadline=deadline)
+    requests.wake(0)
+    assert requests.due == 20
+    requests.wake(20)
+    assert answers == [codes.TIMED_OUT] * 21

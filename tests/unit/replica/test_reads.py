@@ -317,3 +317,14 @@ def test_greetings_take_turns_in_their_order_and_other_reads_pass_them():
         queue.serve(7)
         assert (stranger.served, known.served) == (list(range(due)), list(range(count)))
     assert not queue.behind
+
+
+def test_greetings_that_were_left_are_not_passed_by_those_of_a_later_round():
+    queue, stranger, share = ReadQueue(), Reader(0), GREETINGS_PER_TURN_MAX
+    for index, numbers in ((7, range(2 * share)), (8, range(2 * share, 4 * share))):
+        for number in numbers:
+            queue.add(stranger, 0, number)
+        queue.confirmed(queue.ask(0)[0], index, lapsed=[], give_up=100)
+    for applied in (7, 8, 8, 8):
+        queue.serve(applied)
+    assert stranger.served == list(range(4 * share))

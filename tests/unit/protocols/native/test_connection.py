@@ -75,3 +75,11 @@ def test_answers_too_large_for_one_frame_come_in_several(guest):
     data = guest.talk.data_to_send()
     assert int.from_bytes(data[:4], "big") <= limits.FRAME_BYTES_MAX
     assert len(data) > limits.FRAME_BYTES_MAX
+
+
+def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house, guest):
+    session, touched = guest.talk.session, []
+    house.replica.touch = lambda session, _now: touched.append(session)
+    for password, due in ((b"a guess!", []), (b"password", [session])):
+        house.guest().send([ops.HELLO, ops.MAGIC, [1], session, password, 2_000, 0, "me", b""])
+        assert touched == due

@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import pack_frame
+from tests.unit.protocols.zookeeper.conftest import Guest
 from tests.unit.replica.conftest import PASSWORD, FakeClient
 
 GONE = b"\0" * 4 + b"\0" * 4 + b"\0" * 8 + b"\0\0\0\x10" + bytes(16) + b"\0"
@@ -129,3 +130,11 @@ def test_without_anybody_to_lead_it_is_sent_elsewhere(make_house):
     house.pass_time(10_000)
     assert guest.talk.closed
     assert guest.frames() == []
+
+
+def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
+    old, touched = house.guest(), []
+    house.replica.touch = lambda session, _now: touched.append(session)
+    for password, due in ((bytes(16), []), (old.password, [old.session])):
+        Guest(house).greet(session=old.session, password=password)
+        assert touched == due
