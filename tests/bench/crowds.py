@@ -19,7 +19,7 @@ from tests.bench import calm, failover
 from tests.bench.crowd import REQUEST_S
 from tests.bench.failover import Change
 from tests.bench.figures import print_table
-from tests.bench.generator import Json, LoadGenerator
+from tests.bench.generator import Json, LoadError, LoadGenerator
 from tests.bench.nodes import Nodes
 from tests.bench.throng import NEWS, Crowd
 from tests.bench.workloads import fill_keys
@@ -29,6 +29,8 @@ LOSSES: Final = ("sessions lost", "writes failed", "told to read anew")
 CALM_CORES: Final = 0.5
 """Ten thousand clients that only ping take less."""
 CALM_S_MAX: Final = 15.0
+IDLE_AFTER_S: Final = 13.0
+"""How long the writer goes on among idle clients: they notice a silence at their next ping."""
 
 
 class Scene(NamedTuple):
@@ -63,7 +65,12 @@ class Seen(NamedTuple):
 def measure(
     folder: Path, scene: Scene, changes: Sequence[Change], *, rounds: int
 ) -> tuple[dict[Change, list[Seen]], Json]:
-    """Return what each change of each round came to, and the crowd's `LOSSES` in all of them."""
+    """Return what each change of each round came to, and the crowd's `LOSSES` in all of them.
+
+    Raises:
+        LoadError: the leader has not changed, or a watcher has not heard of it.
+
+    """
     found: dict[Change, list[Seen]] = {change: [] for change in changes}
     with Nodes(folder) as nodes, LoadGenerator() as writer, LoadGenerator() as throng:
         fill_keys(writer, nodes)
@@ -84,13 +91,15 @@ def _change(
 ) -> tuple[Seen, Json]:
     leader = nodes.leader()
     term = _term(nodes)
-    failover.begin_writing(
-        writer, [nodes.door("follower")] if scene.at_follower else nodes.addresses
-    )
+    addresses = [nodes.door("follower")] if scene.at_follower else nodes.addresses
+    are_idle = scene.crowd.clients and not scene.crowd.writing
+    failover.begin_writing(writer, addresses, IDLE_AFTER_S if are_idle else failover.AFTER_S)
     signalled = asyncio.run(_change_and_announce(nodes, leader, change))
     outage_s = failover.outage_seen(writer, signalled)
     fared = throng.run("fared")
     terms = _term(nodes) - term
+    if not terms:
+        raise LoadError(f"{leader} still leads after a {change}: there was no outage to measure")
     failover.bring_back(nodes, leader, change)
     heard_s = cast("float", fared["heard"]) - signalled if scene.crowd.watches else 0.0
     return Seen(outage_s, heard_s, terms), fared

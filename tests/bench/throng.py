@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import time
 from dataclasses import dataclass
 from typing import Final
@@ -43,6 +44,7 @@ class Throng:
 
     async def gather(self, job: Json) -> Json:
         """Connect a crowd, which knows all `addresses`; answer when all its watches stand."""
+        gc.disable()  # of thousands of clients in one heap it would be most of what is measured
         addresses, shape = job["addresses"], job["crowd"]
         assert isinstance(addresses, list)
         assert isinstance(shape, dict)
