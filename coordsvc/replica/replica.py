@@ -64,7 +64,7 @@ class Replica(Turning):
         else:
             self.desk.touched[session] = None
 
-    def touch_by_greeting(self, session: SessionId, password: bytes, now: Millis) -> None:
+    def touch_by_greeting(self, session: SessionId, password: bytes | None, now: Millis) -> None:
         """Take a greeting for a sign of life as it comes: it may wait behind thousands."""
         known = self.machine.sessions.by_id.get(session)
         if known is not None and known.password == password:

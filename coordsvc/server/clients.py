@@ -20,12 +20,12 @@ from coordsvc.protocols.zookeeper.conversation import ZooKeeperConversation
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
-from coordsvc.server.descriptors import left_for_clients
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.intake import AT_ONCE_BYTES, Intake
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
+from coordsvc.server.listening import Listeners
 from coordsvc.server.tls import name_of, taken_from
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
@@ -70,11 +70,11 @@ class ClientPort:
         self.agreeing: set[asyncio.Task[None]] = set()
         self._loop = asyncio.get_running_loop()
         self.intake = Intake(monotonic_ms)
-        self.connections_max = min(CONNECTIONS_MAX, left_for_clients())
+        self._listeners = Listeners()
+        self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)
         self.per_host_max = per_host_max
         self.per_host: dict[str, int] = {}
         """How many connections each address has; kept only if there is a limit."""
-        self._servers: list[asyncio.Server] = []
         kernel = KernelSend.open()
         self._together = None if kernel is None else Together(kernel)
         self._timer: asyncio.TimerHandle | None = None
@@ -98,13 +98,13 @@ class ClientPort:
             OSError: the address cannot be had.
 
         """
-        server = await self._loop.create_server(
+        await self._listeners.add(
             lambda: ClientSocket(self) if tls is None else Stranger(self, tls()),
             host,
             port,
-            backlog=1024,
+            secure=tls is not None,
         )
-        self._servers.append(server)
+        self.connections_max = min(self.connections_max, self._listeners.room)
         if self._timer is None:
             self._timer = self._loop.call_later(LOOK_S, self._look_after)
 
@@ -230,8 +230,7 @@ class ClientPort:
         """Stop accepting, and close every connection."""
         if self._timer is not None:
             self._timer.cancel()
-        for server in self._servers:
-            server.close()
+        self._listeners.close()
         for task in self.agreeing:
             task.cancel()
         self._bytes_per_turn = sys.maxsize  # there will not be another one

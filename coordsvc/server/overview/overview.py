@@ -33,6 +33,7 @@ from coordsvc.protocols.zookeeper.operators.words import WORDS, answer
 from coordsvc.raft.progress import Flow
 from coordsvc.replica.members import MembersView
 from coordsvc.server.driver import monotonic_ms, wall_ms
+from coordsvc.server.listening import BACKLOG
 from coordsvc.server.overview.datasize import DataSize
 from coordsvc.server.server import Server
 
@@ -216,7 +217,7 @@ class Overview:
             "maxClientCnxns": settings.connections_per_host_max,
             "minSessionTimeout": least,
             "maxSessionTimeout": settings.zookeeper_timeout_max_ms,
-            "clientPortListenBacklog": 1024,
+            "clientPortListenBacklog": BACKLOG,
             "serverId": own.number if own is not None else 0,
             "peerType": int(own is not None and own.role == ensemble.OBSERVER),
         }

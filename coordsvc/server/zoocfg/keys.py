@@ -103,7 +103,7 @@ _NEEDLESS: Final = (
     ("nioserver*", "there is one thread of requests"),
     ("netty*", "there is no Netty"),
     ("serverCnxnFactory", "there is one kind of connection"),
-    ("clientPortListenBacklog", "the backlog is 1024"),
+    ("clientPortListenBacklog", "the backlog is 4096, with TLS 1024"),
     ("tcpKeepAlive", "links between members are checked by heartbeats"),
     ("clientTcpKeepAlive", "connections whose session has ended are closed"),
     ("jvm.pause.*", "there is no JVM; the metric `coordsvc_loop_lag_seconds` tells of pauses"),

@@ -1,0 +1,58 @@
+"""The addresses at which clients are accepted, also when thousands come at once.
+
+uvloop accepts one connection for each descriptor and turn, and a greeting that waits to be
+accepted keeps no session alive. So a port in the clear is listened at by several descriptors.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from coordsvc.server.descriptors import left_for_clients
+
+BACKLOG: Final = 4_096
+"""Who finds it full dials again a second later at best."""
+SECURE_BACKLOG: Final = 1_024
+"""With TLS, where each costs a handshake, also one that has given up meanwhile."""
+ACCEPTED_PER_TURN: Final = 16
+CLIENTS_PER_COPY: Final = 256
+"""A further descriptor is spared for so many that clients may have."""
+DESCRIPTORS_PER_COPY: Final = 4
+"""Itself, and what it accepts in the turns that it takes to close one that is too many."""
+
+
+class Listeners:
+    """The listening sockets of the client port."""
+
+    def __init__(self) -> None:
+        self.servers: list[asyncio.Server] = []
+        """One for each address that was added."""
+        self._copies: list[asyncio.Server] = []
+
+    @property
+    def room(self) -> int:
+        """How many connections may be open, for all that descriptors say."""
+        return left_for_clients() - DESCRIPTORS_PER_COPY * len(self._copies)
+
+    async def add(
+        self, protocol: Callable[[], asyncio.Protocol], host: str, port: int, *, secure: bool
+    ) -> None:
+        """Accept connections there; `secure` ones one in a turn, which spaces out their handshakes.
+
+        Raises:
+            OSError: the address cannot be had.
+
+        """
+        serve = asyncio.get_running_loop().create_server
+        server = await serve(protocol, host, port, backlog=SECURE_BACKLOG if secure else BACKLOG)
+        self.servers.append(server)
+        copies = 0 if secure else min(ACCEPTED_PER_TURN - 1, self.room // CLIENTS_PER_COPY)
+        for listener in list(server.sockets) * copies:
+            self._copies.append(await serve(protocol, sock=listener.dup(), backlog=BACKLOG))
+
+    def close(self) -> None:
+        """Accept no more."""
+        for server in (*self.servers, *self._copies):
+            server.close()
