@@ -6,12 +6,18 @@ clients, of which there can be any number, leave room for what the node needs it
 
 from __future__ import annotations
 
+import fcntl
 import resource
 from contextlib import suppress
 from typing import Final
 
 RESERVED: Final = 128
 """For log, snapshots, links to the other members, and HTTP; of a small limit, half of it."""
+HIGHEST: Final = 20_480
+"""Beyond all that a node has open with as many clients as it takes."""
+HIGH_COPIES: Final = 16
+FEW_FILES: Final = 1_024
+"""So many are closed in no time."""
 
 
 def raise_limit() -> None:
@@ -27,3 +33,17 @@ def left_for_clients() -> int:
     if limit == resource.RLIM_INFINITY:
         return 1 << 30
     return limit - min(RESERVED, limit // 2)
+
+
+def high_copy(descriptor: int) -> int | None:
+    """Return a copy of a descriptor above those of clients, for the caller to close; or None.
+
+    Linux closes the files of a process that dies from the highest down, and ten thousand
+    connections take it 0.2 s. The other side of one that has such a copy learns of it first.
+    """
+    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    top = HIGHEST if limit == resource.RLIM_INFINITY else min(limit, HIGHEST)
+    if top > FEW_FILES:
+        with suppress(OSError, ValueError):  # none is free up there, or it is closed already
+            return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, top - HIGH_COPIES)
+    return None

@@ -8,6 +8,7 @@ for a while: the other may not know yet where it is. Links come and go with the 
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import struct
 from collections import Counter
@@ -22,6 +23,7 @@ from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity,
 from coordsvc.replica.messages import Dismissal, PeerMessage
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.addresses import Address
+from coordsvc.server.descriptors import high_copy
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.peer_tls import PeerTls
@@ -258,6 +260,8 @@ class PeerSocket(asyncio.Protocol):
         self.ended_here = False
         """Whether this side was the first to end it."""
         self._agreeing: asyncio.Task[None] | None = None
+        self._copy: int | None = None
+        """Of its descriptor: if this process dies, the election does not wait for its clients."""
 
     @property
     def stood(self) -> bool:
@@ -369,8 +373,11 @@ class PeerSocket(asyncio.Protocol):
         links = self._links
         self._peer = peer
         self._is_no_stranger()
-        if self._dialled is None and self._transport is not None:
-            self._transport.write(self._conversation.greeting(peer))
+        if self._transport is not None:
+            sock = self._transport.get_extra_info("socket")
+            self._copy = None if sock is None else high_copy(sock.fileno())
+            if self._dialled is None:
+                self._transport.write(self._conversation.greeting(peer))
         old = links.links.get(peer)
         links.links[peer] = self
         if old is not None:
@@ -396,6 +403,9 @@ class PeerSocket(asyncio.Protocol):
         """Tell the replica, unless a newer link has taken this one's place."""
         links = self._links
         self._is_no_stranger()
+        if self._copy is not None:
+            os.close(self._copy)
+            self._copy = None
         if not self.ended.done():
             self.ended.set_result(None)
         if self._peer is not None and links.links.get(self._peer) is self:

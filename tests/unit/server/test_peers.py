@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import itertools
+import os
 
 import pytest
 
@@ -97,6 +98,20 @@ async def test_a_link_that_breaks_is_told_of_and_made_again(pair):
     await b.until(lambda: len(b.told) == 3)
     assert a.told == [("made", "b"), ("lost", "b"), ("made", "b")]
     assert b.told == [("made", "a"), ("lost", "a"), ("made", "a")]
+
+
+async def test_a_link_has_a_high_copy_which_does_not_keep_it_open(ports, monkeypatch):
+    copies = []
+    monkeypatch.setattr(module, "high_copy", lambda low: copies.append(os.dup(low)) or copies[-1])
+    b = End("b", ports)
+    await b.start()
+    caller = await Stranger.dial(b, "a")
+    await b.until(lambda: b.told)
+    assert len(copies) == 1
+    b.links.links["a"].close()
+    await caller.closed()
+    caller.writer.close()
+    await finish(b)
 
 
 async def test_who_is_linked_when_his_call_is_taken_hangs_up(pair):
