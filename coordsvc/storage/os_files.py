@@ -14,7 +14,7 @@ from coordsvc.base.errors import DiskFailed, DiskFull
 from coordsvc.storage import shrinking
 
 _NO_ROOM: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
-_ZEROS: Final = bytes(limits.MIB)
+_ZEROS: Final = bytes(256 * limits.KIB)  # no longer than a piece of the spare: a part is a copy
 _FILE_MODE: Final = 0o600
 
 

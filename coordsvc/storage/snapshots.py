@@ -18,7 +18,9 @@ from coordsvc.storage.snapshot_format import Checker, Encoder, SnapshotHead, ver
 _NAME: Final = re.compile(r"(\d{20})-(\d{20})\.snap")
 _TMP: Final = ".tmp"
 _SYNC_EVERY_BYTES: Final = 2 * limits.MIB  # the log's syncs wait behind each of these
-READ_BYTES: Final = limits.SNAPSHOT_CHUNK_BYTES
+READ_BYTES: Final = 64 * limits.KIB
+"""Of a whole file at a time. Larger pieces are fresh pages of the system, each with its fault."""
+UNCACHE_BYTES: Final = limits.SNAPSHOT_CHUNK_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,10 +126,11 @@ class SnapshotReader:
         """Of the file, in bytes."""
 
     def read(self, offset: int, size: int) -> bytes:
-        """Return raw bytes of the file; the system's cache keeps none up to their end."""
+        """Return raw bytes of the file; what was read leaves the system's cache in steps."""
         piece = self._file.read_at(offset, size)
-        if piece:
-            self._file.uncache(before=offset + len(piece))
+        end = offset + len(piece)
+        if piece and (end == self.size or end // UNCACHE_BYTES > offset // UNCACHE_BYTES):
+            self._file.uncache(before=end)
         return piece
 
     def checker(self) -> Checker:

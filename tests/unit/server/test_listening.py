@@ -32,8 +32,12 @@ async def accept(*, secure):
         transport.close()
     listeners.close()
     await asyncio.sleep(0)
-    with pytest.raises(ConnectionRefusedError):  # any copy that stayed open would take it
-        create_connection(place)
+    try:
+        with pytest.raises(ConnectionRefusedError):  # any copy that stayed open would take it
+            create_connection(place).close()
+    finally:
+        for server in (*listeners.servers, *listeners._copies):  # or the loop would never end
+            server.close()
     return turns, listeners.room
 
 

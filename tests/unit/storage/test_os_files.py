@@ -79,7 +79,7 @@ def test_allocated_blocks_are_written_not_only_reserved(file, monkeypatch):
 
     monkeypatch.setattr(os, "pwrite", recorded)
     file.allocate(2_500_000)
-    assert [offset for offset, _ in written] == [0, 2**20, 2 * 2**20]
+    assert [offset for offset, _ in written] == list(range(0, 2_500_000, 2**18))
     assert sum(size for _, size in written) == 2_500_000
 
 

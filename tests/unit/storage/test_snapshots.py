@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import tracemalloc
 
 import pytest
 
@@ -11,7 +12,7 @@ from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshot_format import CHUNK_BYTES_MAX
-from coordsvc.storage.snapshots import READ_BYTES, SnapshotStore
+from coordsvc.storage.snapshots import UNCACHE_BYTES, SnapshotStore
 from tests.sim.disk import PowerLoss, SimFiles
 
 
@@ -113,12 +114,24 @@ def test_a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long()
 @pytest.mark.parametrize("how", ["loaded", "sent"])
 def test_what_is_read_leaves_the_cache_but_not_what_lies_ahead(tmp_path, monkeypatch, how):
     store = SnapshotStore.open(OsFiles(tmp_path))
-    snapshot = written(store, 10, chunks=[bytes(2 * READ_BYTES)])
+    snapshot = written(store, 10, chunks=[bytes(2 * UNCACHE_BYTES)])
     advice = []
     monkeypatch.setattr(os, "posix_fadvise", lambda _descriptor, *told: advice.append(told))
-    chunks_of(store, snapshot) if how == "loaded" else raw_of(store, snapshot, READ_BYTES)
-    ends = [READ_BYTES, 2 * READ_BYTES, snapshot.size]
+    chunks_of(store, snapshot) if how == "loaded" else raw_of(store, snapshot, UNCACHE_BYTES)
+    ends = [UNCACHE_BYTES, 2 * UNCACHE_BYTES, snapshot.size]
     assert advice == [(0, end, os.POSIX_FADV_DONTNEED) for end in ends]
+
+
+def test_a_snapshot_is_checked_and_loaded_in_small_pieces(tmp_path):
+    snapshot = written(SnapshotStore.open(OsFiles(tmp_path)), 10, chunks=[bytes(20_000)] * 100)
+    tracemalloc.start()
+    reader = SnapshotStore.open(OsFiles(tmp_path)).open_file(snapshot)
+    loaded = sum(map(len, reader.chunks()))
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    reader.close()
+    assert loaded == 2_000_000
+    assert peak < 400 * limits.KIB  # a piece, the checker's copy of it, and its chunks
 
 
 def test_a_draft_is_no_snapshot():

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import random
+import tracemalloc
 
 import pytest
 
 from coordsvc.base.errors import DiskFull
 from coordsvc.storage import spare
+from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.spare import NAME, PIECE_BYTES, Spare
 from tests.sim.disk import SimFiles
 
@@ -25,6 +27,16 @@ def test_a_spare_gets_ready_piece_by_piece():
     assert it.prepare_piece(2 * PIECE_BYTES + 1)
     assert it.is_ready(2 * PIECE_BYTES + 1)
     assert files.content_of(NAME) == bytes(2 * PIECE_BYTES + 1)
+
+
+def test_zeros_are_written_without_being_copied(tmp_path):
+    it = Spare(OsFiles(tmp_path))
+    tracemalloc.start()
+    it.take(4 * PIECE_BYTES)
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    it.close()
+    assert peak < PIECE_BYTES // 4
 
 
 def test_a_ready_spare_costs_nothing_more():
