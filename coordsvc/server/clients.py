@@ -21,6 +21,7 @@ from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
+from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.intake import AT_ONCE_BYTES, Intake
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
@@ -71,6 +72,7 @@ class ClientPort:
         self._loop = asyncio.get_running_loop()
         self.intake = Intake(monotonic_ms)
         self._listeners = Listeners()
+        self._handshakes = Handshakes()
         self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)
         self.per_host_max = per_host_max
         self.per_host: dict[str, int] = {}
@@ -117,9 +119,7 @@ class ClientPort:
         """Agree with a stranger on a key; from then on it is like any other client."""
         try:
             with suppress(OSError):  # whatever goes wrong is its own affair
-                await self._loop.connect_accepted_socket(
-                    lambda: client, own, ssl=tls, ssl_handshake_timeout=PATIENCE_MS / 1000
-                )
+                await self._handshakes.agree(lambda: client, own, tls, PATIENCE_MS / 1000)
         finally:
             self.is_no_stranger(client)
 

@@ -287,6 +287,21 @@ async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeyp
         writer.close()
 
 
+async def test_who_agrees_on_a_key_waits_for_its_turn(port):
+    port._handshakes._turns = turns = asyncio.Semaphore(0)
+    await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    place = port._listeners.servers[1].sockets[0].getsockname()
+    reader, writer = await asyncio.open_connection(*place)
+    writer.write(b"GET / HTTP/1.1\r\n\r\n")
+    refused = asyncio.create_task(reader.read())
+    await asyncio.sleep(0.1)
+    assert not refused.done()
+    turns.release()
+    async with asyncio.timeout(5):
+        await asyncio.gather(refused, return_exceptions=True)
+    writer.close()
+
+
 async def test_a_socket_without_a_conversation_has_nothing_to_do(port):
     socket = ClientSocket(port)
     socket.data_received(b"X")

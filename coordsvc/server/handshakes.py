@@ -1,0 +1,59 @@
+"""Those who come to the client port for TLS take turns at agreeing on a key.
+
+A handshake costs a node milliseconds of CPU, and the event loop does all whose first words have
+come in one turn. After a change of the leader that is hundreds: the node falls silent, its clients
+flee to the others with a handshake each, and these fall silent too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import select
+import socket
+import ssl
+from collections.abc import Callable
+from typing import Final
+
+from coordsvc.server.tls import first_byte
+
+AT_ONCE: Final = 2
+"""So many begin in two turns of the loop, which is what it takes to call the next."""
+_HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", 0)  # elsewhere than on Linux only a reset shows
+
+
+class Handshakes:
+    """The queue of those whose first words have come."""
+
+    def __init__(self) -> None:
+        self._turns = asyncio.Semaphore(AT_ONCE)
+
+    async def agree(
+        self,
+        protocol: Callable[[], asyncio.Protocol],
+        own: socket.socket,
+        tls: ssl.SSLContext,
+        within_s: float,
+    ) -> None:
+        """Agree on a key with who is at `own`, and hand it to a protocol; or close it.
+
+        Raises:
+            OSError: it has hung up, speaks no TLS, or is not done `within_s`, its wait included.
+
+        """
+        loop = asyncio.get_running_loop()
+        async with asyncio.timeout(within_s):
+            try:
+                await self._turn_of(own)
+            except BaseException:
+                own.close()
+                raise
+            await loop.connect_accepted_socket(protocol, own, ssl=tls)
+
+    async def _turn_of(self, own: socket.socket) -> None:
+        await first_byte(own)  # who says nothing is in nobody's way
+        async with self._turns:
+            look = select.poll()
+            look.register(own, _HUNG_UP)
+            if look.poll(0):
+                raise ConnectionResetError("it has given up waiting")
+            await asyncio.sleep(0)
