@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from statistics import median
@@ -21,6 +21,7 @@ from tests.bench.failover import Change
 from tests.bench.figures import print_table
 from tests.bench.generator import Json, LoadError, LoadGenerator
 from tests.bench.nodes import Nodes
+from tests.bench.secure import SecureNodes
 from tests.bench.throng import NEWS, Crowd
 from tests.bench.workloads import fill_keys
 
@@ -39,6 +40,7 @@ class Scene(NamedTuple):
     crowd: Crowd
     at_follower: bool = False
     """Whether the writer knows only a follower."""
+    cluster: Callable[[Path], Nodes] = Nodes
 
 
 SCENES: Final = {
@@ -49,6 +51,8 @@ SCENES: Final = {
     "10,000 idle sessions": Scene(Crowd(10_000)),
     "1,000 with 100 watches": Scene(Crowd(1000, watches=100)),
     "10,000 with 10 watches": Scene(Crowd(10_000, watches=10)),
+    "1,000 over TLS": Scene(Crowd(1000, watches=1), cluster=SecureNodes),
+    "3,000 over TLS": Scene(Crowd(3000, watches=1), cluster=SecureNodes),
 }
 
 
@@ -72,9 +76,9 @@ def measure(
 
     """
     found: dict[Change, list[Seen]] = {change: [] for change in changes}
-    with Nodes(folder) as nodes, LoadGenerator() as writer, LoadGenerator() as throng:
+    with scene.cluster(folder) as nodes, LoadGenerator() as writer, LoadGenerator() as throng:
         fill_keys(writer, nodes)
-        throng.run("gather", addresses=nodes.addresses, crowd=asdict(scene.crowd))
+        throng.run("gather", where=nodes.endpoints, crowd=asdict(scene.crowd))
         fared: Json = {}
         for change in list(changes) * rounds:
             if not scene.crowd.writing:
@@ -91,9 +95,9 @@ def _change(
 ) -> tuple[Seen, Json]:
     leader = nodes.leader()
     term = _term(nodes)
-    addresses = [nodes.door("follower")] if scene.at_follower else nodes.addresses
+    where = nodes.door("follower") if scene.at_follower else nodes.endpoints
     are_idle = scene.crowd.clients and not scene.crowd.writing
-    failover.begin_writing(writer, addresses, IDLE_AFTER_S if are_idle else failover.AFTER_S)
+    failover.begin_writing(writer, where, IDLE_AFTER_S if are_idle else failover.AFTER_S)
     signalled = asyncio.run(_change_and_announce(nodes, leader, change))
     outage_s = failover.outage_seen(writer, signalled)
     fared = throng.run("fared")
@@ -106,7 +110,7 @@ def _change(
 
 
 async def _change_and_announce(nodes: Nodes, leader: str, change: Change) -> float:
-    async with connect(nodes.addresses, timeout=REQUEST_S) as herald:
+    async with connect(nodes.endpoints, timeout=REQUEST_S) as herald:
         signalled = await asyncio.to_thread(failover.unseat, nodes, leader, change)
         await herald.put(NEWS, b"")
     return signalled

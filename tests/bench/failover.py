@@ -43,17 +43,15 @@ def outages(folder: Path, *, rounds: int, silent: bool) -> list[float]:
         fill_keys(generator, nodes)
         for _ in range(rounds):
             leader = nodes.leader()
-            begin_writing(generator, nodes.addresses, AFTER_S)
+            begin_writing(generator, nodes.endpoints, AFTER_S)
             found.append(outage_seen(generator, unseat(nodes, leader, change)))
             bring_back(nodes, leader, change)
     return found
 
 
-def begin_writing(generator: LoadGenerator, addresses: list[str], after_s: float) -> None:
+def begin_writing(generator: LoadGenerator, where: str, after_s: float) -> None:
     """Start the writer; return when it has written for a while, at any moment of a heartbeat."""
-    generator.start(
-        "steady", addresses=addresses, measure_s=BEFORE_S + after_s, value_bytes=VALUE_BYTES
-    )
+    generator.start("steady", where=where, measure_s=BEFORE_S + after_s, value_bytes=VALUE_BYTES)
     time.sleep(BEFORE_S + random.random() / 4)
 
 

@@ -19,6 +19,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 import uvloop
 
 from coordsvc_client import Client, connect
+from coordsvc_client.endpoints import parse_target
 from coordsvc_client.wire import codes, ops
 from tests.bench import proc, turnover, watchers
 from tests.bench.awaited import Worker
@@ -190,10 +191,9 @@ class Generator:
         await self.drop_clients({})
         moments: list[float] = []
         errors = 0
-        addresses = _addresses(job)
-        async with connect(
-            addresses, timeout=REQUEST_S, prefer_leader=len(addresses) > 1
-        ) as client:
+        where = str(job["where"])
+        knows_others = len(parse_target(where).addresses) > 1
+        async with connect(where, timeout=REQUEST_S, prefer_leader=knows_others) as client:
             value = b"v" * int(str(job["value_bytes"]))
             until = time.time() + float(str(job["measure_s"]))
             number = 0

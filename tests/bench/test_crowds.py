@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from coordsvc_client import connect
+from coordsvc_client import Unavailable, connect
 from tests.bench import crowds, failover, throng
 from tests.bench.crowds import Scene, Seen, measure, row_of
 from tests.bench.generator import LoadError
 from tests.bench.nodes import Nodes
+from tests.bench.secure import SecureNodes
 from tests.bench.throng import NEWS, Crowd, Throng
 
 
@@ -42,6 +43,26 @@ def test_each_kind_of_change_is_seen_by_the_writer_and_by_all_watchers(
 
 
 @pytest.mark.slow
+def test_a_crowd_over_tls_comes_through_a_change(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(failover, "AFTER_S", 3.0)
+    scene = Scene(Crowd(5, watches=1, writing=True), cluster=SecureNodes)
+    found, losses = measure(tmp_path, scene, ["kill -9"], rounds=1)
+    assert losses == dict.fromkeys(crowds.LOSSES, 0)
+    assert found["kill -9"][0].heard_s > 0
+
+
+@pytest.mark.slow
+async def test_nodes_for_tls_let_nobody_in_without_it(tmp_path: Path) -> None:
+    with SecureNodes(tmp_path) as nodes:
+        async with connect(nodes.door("follower"), prefer_leader=False) as client:
+            await client.put("/secret", b"")
+        with pytest.raises(Unavailable):
+            await connect(nodes.addresses, timeout=0.5)
+
+
+@pytest.mark.slow
 def test_a_hand_over_that_does_not_happen_is_no_short_outage(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -58,7 +79,7 @@ async def test_a_crowd_tells_of_news_that_does_not_come_and_of_a_session_that_is
     monkeypatch.setattr(gc, "disable", lambda: None)
     with Nodes(tmp_path) as nodes:
         crowd = Throng()
-        await crowd.gather({"addresses": nodes.addresses, "crowd": {"clients": 3, "watches": 2}})
+        await crowd.gather({"where": nodes.endpoints, "crowd": {"clients": 3, "watches": 2}})
         with monkeypatch.context() as impatient, pytest.raises(TimeoutError):
             impatient.setattr(throng, "SESSION_S", 0.2)
             await crowd.fared({})

@@ -43,17 +43,16 @@ class Throng:
         self._failed = self._resyncs = 0
 
     async def gather(self, job: Json) -> Json:
-        """Connect a crowd, which knows all `addresses`; answer when all its watches stand."""
+        """Connect a crowd, which knows all nodes; answer when all its watches stand."""
         gc.disable()  # of thousands of clients in one heap it would be most of what is measured
-        addresses, shape = job["addresses"], job["crowd"]
-        assert isinstance(addresses, list)
+        where, shape = str(job["where"]), job["crowd"]
         assert isinstance(shape, dict)
         crowd, gate = Crowd(**shape), asyncio.Semaphore(CONNECTING_MAX)
         self._tally = Tally(crowd.clients) if crowd.watches else None
 
         async def join(number: int) -> None:
             async with gate:
-                client = await connect(addresses, session_timeout=SESSION_S, timeout=REQUEST_S)
+                client = await connect(where, session_timeout=SESSION_S, timeout=REQUEST_S)
                 self._sessions[client] = client.session
                 if crowd.watches:
                     await self._watch(client, number, crowd.watches)
