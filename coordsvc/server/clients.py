@@ -81,6 +81,8 @@ class ClientPort:
         self._together = None if kernel is None else Together(kernel)
         self._timer: asyncio.TimerHandle | None = None
         self._bytes_per_turn = BYTES_PER_TURN
+        self.at_once_until = BYTES_PER_TURN
+        """Once so many bytes have gone to clients in all, answers wait for the next `flush`."""
         self._slice = TOLD_PER_TURN
         self._traffic = -1
         """Bytes from and to clients when the last slice had left; -1: it was the last of all."""
@@ -152,6 +154,7 @@ class ClientPort:
         Answers go first. Those who are only told of events get them a slice at a time: a
         thousand writes in one go would keep heartbeats and everybody's requests waiting.
         """
+        self.at_once_until = self.driver.counters.bytes_out + BYTES_PER_TURN
         if self.zookeeper.surveys:
             go_on(self.zookeeper.surveys)
         for crowd in self._crowds:
@@ -346,10 +349,11 @@ class ClientSocket(asyncio.Protocol):
         if conversation.clogged:
             self._rest(conversation)
         dirty = self._hall.dirty
-        if dirty and dirty[-1] is conversation and not self._driver.stopped:
-            dirty.pop()  # it has answered already: sent while everything is at hand
-            self.flush()
         driver = self._driver
+        has_answered = dirty and dirty[-1] is conversation and not driver.stopped
+        if has_answered and self._counters.bytes_out < self._port.at_once_until:
+            dirty.pop()  # sent while everything is at hand
+            self.flush()
         if driver.scheduled:
             driver.heard += 1
         elif not driver.replica.is_quiet or self._port.owes:

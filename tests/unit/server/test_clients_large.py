@@ -28,3 +28,20 @@ async def test_what_is_large_leaves_in_slices_too_and_at_the_end_all_of_it(port,
         async with asyncio.timeout(5):
             assert await reader.readexactly(5) == b"large"
         writer.close()
+
+
+async def test_answers_that_are_given_on_the_spot_have_their_share_of_a_turn_too(port):
+    dialled = [await begin(port) for _ in range(4)]
+    port.flush()
+    for talk in EchoTalk.made:
+        talk.out = bytes(BYTES_PER_TURN // 2)
+        port.connections[talk].data_received(b"?")
+    assert [bool(talk.out) for talk in EchoTalk.made] == [False, False, True, True]
+    for reader, _ in dialled:
+        async with asyncio.timeout(5):
+            await reader.readexactly(BYTES_PER_TURN // 2 + 1)
+    port.flush()
+    port.connections[EchoTalk.made[0]].data_received(b"?")
+    assert not EchoTalk.made[0].out, "in the next turn there is room again"
+    for _, writer in dialled:
+        writer.close()
