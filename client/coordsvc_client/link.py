@@ -342,6 +342,9 @@ class Link:
 
     async def _connect(self) -> tuple[Wire, Address] | None:
         """Return the connection prepared for a move, or a new one, or None if that failed."""
+        rounds = self._endpoints.rounds
+        least_s = FIRST_CONNECT_S if self._connect_s_max <= CONNECT_S and not rounds else CONNECT_S
+        await self._end_move(least_s)
         prepared, self._next_wire = self._next_wire, None
         if prepared is not None:
             wire, session = prepared[0], self.conversation.session
@@ -349,8 +352,6 @@ class Link:
             if wire.greeting.session == session if wire.greeting else not wire.gone:
                 return prepared
             wire.drop()
-        rounds = self._endpoints.rounds
-        least_s = FIRST_CONNECT_S if self._connect_s_max <= CONNECT_S and not rounds else CONNECT_S
         patience_s = min(least_s * 2 ** min(rounds, 9), self._connect_s_max)
         return await self._open(self._endpoints.next(), patience_s)
 
@@ -385,6 +386,7 @@ class Link:
         self._moves.served_by(conversation.cluster.node)
         self._wire = self.address = None
         wire.drop()
+        self._quiet.set()  # no answer will come
         if self._escape is not None:
             self._escape.cancel()
         call(conversation.end, self.clock())
@@ -422,23 +424,19 @@ class Link:
 
     async def _move(self, leader: str, address: Address) -> None:
         """Connect to the leader first; then leave the other server at a quiet moment."""
-        left = self._wire
+        left, taken = self._wire, False
         opened = await self._open(address)
-        if opened is not None:
-            await self._move_to(leader, opened, left)
-
-    async def _move_to(self, leader: str, opened: tuple[Wire, Address], left: Wire | None) -> None:
-        taken = False
+        if opened is None:
+            return
         try:
-            if left is None or self._wire is not left:
-                return
-            self.conversation.draining = True
-            self._quiet.clear()
-            self.poke()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(DRAIN_S):
-                    await self._quiet.wait()
-            if self._next_wire is None and self._wire in (left, None):
+            if self._wire is not None:
+                self.conversation.draining = True
+                self._quiet.clear()
+                self.poke()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(DRAIN_S):
+                        await self._quiet.wait()
+            if self._next_wire is None:
                 self._next_wire, taken = opened, True
                 self._moves.moved(leader, self.clock())
         finally:
@@ -446,6 +444,17 @@ class Link:
                 opened[0].drop()
             if left is not None:
                 self.wire_lost(left)  # also if cancelled: nothing is sent there any more
+
+    async def _end_move(self, patience_s: float) -> None:
+        """Let a move under way finish rather than dial anew: a leader that stops starts many."""
+        moving = self._moving
+        if moving is None or moving.done():
+            return
+        if self._next_wire is None:
+            with contextlib.suppress(TimeoutError):
+                async with patience(patience_s):
+                    await asyncio.wait([moving])
+        moving.cancel()
 
     # Leaving a silent server.
 
