@@ -18,6 +18,7 @@ from aiohttp import web
 from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
+from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, first_byte, taken_from
 
 CONNECTIONS_MAX: Final = 48
@@ -64,6 +65,7 @@ class Door:
         """Of those that were answered: aiohttp forgets one that it closes."""
         self._agreeing: dict[asyncio.Task[None], None] = {}
         """With connections that have yet to agree on a key, in the order in which they came."""
+        self._handshakes = Handshakes()
 
     async def open(
         self, app: web.Application, host: str, port: int, tls: Tls | None = None
@@ -135,7 +137,7 @@ class Door:
         return meet
 
     def _meet(self, own: socket.socket, server: web.Server, tls: Tls) -> None:
-        task = asyncio.get_running_loop().create_task(_agree(own, server, tls))
+        task = asyncio.get_running_loop().create_task(_agree(own, server, tls, self._handshakes))
         self._agreeing[task] = None
         task.add_done_callback(lambda done: self._agreeing.pop(done, None))
 
@@ -182,7 +184,7 @@ async def _hear_out(request: web.Request) -> None:
         raise web.HTTPBadRequest from None
 
 
-async def _agree(own: socket.socket, server: web.Server, tls: Tls) -> None:
+async def _agree(own: socket.socket, server: web.Server, tls: Tls, queue: Handshakes) -> None:
     """Hand a connection to `server`: over TLS, if that is what it begins with."""
     loop = asyncio.get_running_loop()
     own.setblocking(False)
@@ -196,20 +198,14 @@ async def _agree(own: socket.socket, server: web.Server, tls: Tls) -> None:
         if first != HANDSHAKE:
             await loop.connect_accepted_socket(server, own)
             return
-        await _shake_hands(own, server(), tls())
+        await _shake_hands(own, server(), tls(), queue)
 
 
 async def _shake_hands(
-    own: socket.socket, handler: web.RequestHandler, tls: ssl.SSLContext
+    own: socket.socket, handler: web.RequestHandler, tls: ssl.SSLContext, queue: Handshakes
 ) -> None:
     try:
-        await asyncio.get_running_loop().connect_accepted_socket(
-            lambda: handler,
-            own,
-            ssl=tls,
-            ssl_handshake_timeout=AGREE_S,
-            ssl_shutdown_timeout=SHUTDOWN_S,
-        )
+        await queue.agree(lambda: handler, own, tls, AGREE_S, SHUTDOWN_S)
     except BaseException:
         if handler.transport is None:  # nobody else tells it, and it and its parser keep each other
             handler.connection_lost(None)

@@ -16,6 +16,7 @@ from aiohttp import web
 from coordsvc.server.admin import door as doors
 from coordsvc.server.admin.door import CONNECTIONS_MAX, Door
 from coordsvc.server.admin.problems import answer_problems
+from coordsvc.server.handshakes import AT_ONCE
 from coordsvc.server.tls import http_contexts
 from tests.certificates import authority, signed
 from tests.garbage import left_in_cycles
@@ -217,6 +218,27 @@ async def test_who_begins_with_a_handshake_is_answered_over_tls_and_others_in_th
     with pytest.raises(ssl.SSLError):
         await first_line(address, ssl.create_default_context())
     assert await first_line(address, tls) == b"HTTP/1.1 200 OK\r\n"
+
+
+async def test_handshakes_that_come_at_once_take_turns(site, connect):
+    door, _, _ = site
+    begun, turn = [], 0
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.sni_callback = lambda *_: begun.append(turn)
+    await door.open(door._runners[0].app, "127.0.0.1", 0, lambda: tls)
+    hello = ssl.MemoryBIO()
+    with suppress(ssl.SSLWantReadError):
+        caller = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        caller.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="localhost").do_handshake()
+    words = hello.read()
+    crowd = await connect(door.addresses[1], 10)
+    for _, writer in crowd:
+        writer.write(words)
+    async with asyncio.timeout(20):
+        while len(begun) < len(crowd):
+            turn += 1
+            await asyncio.sleep(0)
+    assert max(map(begun.count, begun)) <= AT_ONCE
 
 
 @pytest.mark.parametrize("said", [b"", b"\x16"], ids=["nothing", "half a handshake"])
