@@ -25,7 +25,7 @@ from tests.bench.secure import SecureNodes
 from tests.bench.throng import NEWS, Crowd
 from tests.bench.workloads import fill_keys
 
-AIMS_S: Final[dict[Change, float]] = {"kill -9": 0.3, "silence": 1.5, "hand-over": 0.3}
+AIMS_S: Final[dict[Change, float]] = {"kill -9": 0.3, "silence": 1.5, "hand-over": 0.3, "stop": 0.3}
 LOSSES: Final = ("sessions lost", "writes failed", "told to read anew")
 CALM_CORES: Final = 0.5
 """Ten thousand clients that only ping take less."""

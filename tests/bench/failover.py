@@ -22,7 +22,7 @@ BEFORE_S = 1.5
 AFTER_S = 6.0
 SETTLE_S = 1.0
 
-Change: TypeAlias = Literal["kill -9", "silence", "hand-over"]
+Change: TypeAlias = Literal["kill -9", "silence", "hand-over", "stop"]
 
 
 def outage_s(signalled: float, moments: list[float], ended: float) -> float:
@@ -62,6 +62,8 @@ def unseat(nodes: Nodes, leader: str, change: Change) -> float:
         nodes.pause(leader)
     elif change == "kill -9":
         nodes.kill(leader)
+    elif change == "stop":
+        nodes.terminate(leader)
     else:
         nodes.http(leader, "/v1/cluster/leader", method="POST", body={})
     return signalled
@@ -77,7 +79,7 @@ def bring_back(nodes: Nodes, name: str, change: Change) -> None:
     """Undo what `unseat` did to a node."""
     if change == "silence":
         nodes.resume(name)
-    elif change == "kill -9":
+    elif change != "hand-over":
         nodes.restart(name)
     time.sleep(SETTLE_S)
     nodes.leader()
