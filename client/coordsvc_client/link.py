@@ -37,6 +37,8 @@ ESCAPE_PAUSE_S: Final = 0.1
 """Between attempts to leave a silent server."""
 DRAIN_S: Final = 1.0
 """How long answers are awaited before a move; what is still open then is sent again."""
+MOVE_SHARE: Final = 0.1
+"""Of the session timeout: no longer is a move awaited by who has lost its connection."""
 READS_AHEAD: Final = 32
 """When answers wake more tasks, the next reads of so many leave before the others run: else server
 and client take turns at being idle. Mutations gain more by sharing a sync."""
@@ -344,7 +346,7 @@ class Link:
         """Return the connection prepared for a move, or a new one, or None if that failed."""
         rounds = self._endpoints.rounds
         least_s = FIRST_CONNECT_S if self._connect_s_max <= CONNECT_S and not rounds else CONNECT_S
-        await self._end_move(least_s)
+        await self._end_move(min(least_s, self.conversation.timeout_ms / 1000 * MOVE_SHARE))
         prepared, self._next_wire = self._next_wire, None
         if prepared is not None:
             wire, session = prepared[0], self.conversation.session

@@ -43,14 +43,17 @@ async def test_the_connection_that_was_begun_is_the_only_one(dial_s):
         assert [pipe.node for pipe in cluster.pipes] == ["n3"]
 
 
+@pytest.mark.parametrize(("timeout_ms", "wait_s"), [(10_000, FIRST_CONNECT_S), (1_000, 0.1)])
 @virtual
-async def test_a_leader_that_is_out_of_reach_costs_no_more_than_any_dead_address():
+async def test_a_leader_out_of_reach_costs_what_a_dead_address_does_or_a_tenth_of_the_session(
+    timeout_ms, wait_s
+):
     cluster = FakeCluster(("n1", "n2", "n3"))
-    async with await cluster.connect(prefer_leader=True) as c:
+    async with await cluster.connect(prefer_leader=True, timeout_ms=timeout_ms) as c:
         hand_over(cluster, dial_s=1.0)
         await asyncio.sleep(0.1)
         cluster.pipes[0].goodbye(codes.STOPPING)
-        await asyncio.sleep(FIRST_CONNECT_S + 0.1)
+        await asyncio.sleep(wait_s + 0.1)
         assert c.address.host == "n2"
         await asyncio.sleep(1)
         assert [pipe.node for pipe in cluster.pipes] == ["n2"]

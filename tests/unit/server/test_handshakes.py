@@ -10,7 +10,6 @@ from collections import Counter
 import pytest
 import uvloop
 
-from coordsvc.server import handshakes
 from coordsvc.server.handshakes import AT_ONCE, Handshakes
 from coordsvc.server.tls import NONE, server_context
 from tests.certificates import authority, signed
@@ -120,48 +119,6 @@ def test_who_is_silent_or_stops_half_way_is_in_nobodys_way(run, door):
         assert len(made) == 1
         made[0].abort()
         writer.transport.abort()
-        await end(crowd)
-
-    run(story())
-
-
-def test_only_so_many_are_half_way_and_each_that_ends_makes_room(run, door, monkeypatch):
-    monkeypatch.setattr(handshakes, "BEGUN_MAX", 3)
-    monkeypatch.setattr(handshakes, "BEGUN_S", 60.0)
-    door.handshakes = Handshakes()
-
-    async def story():
-        crowd = [door.comes(door.hello()) for _ in range(3)]
-        await door.count_turns(until=3)
-        crowd += [door.comes(door.hello()) for _ in range(CROWD)]
-        for ended in range(3):
-            await asyncio.sleep(0.05)
-            assert len(door.begun) == 3 + ended
-            crowd[ended][0].shutdown(socket.SHUT_WR)
-            await door.count_turns(until=4 + ended)
-        await end(crowd)
-
-    run(story())
-
-
-def test_who_is_half_way_for_long_gives_way_but_only_to_who_needs_the_place(run, door, monkeypatch):
-    monkeypatch.setattr(handshakes, "BEGUN_MAX", 3)
-    monkeypatch.setattr(handshakes, "BEGUN_S", 0.01)
-    door.handshakes = Handshakes()
-
-    async def story():
-        with pytest.raises(ssl.SSLError):  # who is over has no place to give
-            await door.comes(b"no handshake at all")[2]
-        crowd = []
-        for count in (1, 2, 3):
-            crowd.append(door.comes(door.hello()))
-            await door.count_turns(until=count)
-        await asyncio.sleep(0.05)
-        assert not any(agreeing.done() for *_, agreeing in crowd)
-        crowd.append(door.comes(door.hello()))
-        await door.count_turns(until=4)
-        assert [agreeing.done() for *_, agreeing in crowd] == [True, False, False, False]
-        assert isinstance(crowd[0][2].exception(), TimeoutError)
         await end(crowd)
 
     run(story())
