@@ -1,4 +1,4 @@
-"""Those who come to the client port for TLS take turns at agreeing on a key.
+"""Those who come to a port for TLS take turns at agreeing on a key.
 
 A handshake costs a node milliseconds of CPU, and the event loop does all whose first words have
 come in one turn. After a change of the leader that is hundreds: the node falls silent, its clients
@@ -33,8 +33,11 @@ class Handshakes:
         own: socket.socket,
         tls: ssl.SSLContext,
         within_s: float,
+        shutdown_s: float | None = None,
     ) -> None:
         """Agree on a key with who is at `own`, and hand it to a protocol; or close it.
+
+        `shutdown_s` is how long the connection's end may take, if not as long as the loop allows.
 
         Raises:
             OSError: it has hung up, speaks no TLS, or is not done `within_s`, its wait included.
@@ -47,7 +50,9 @@ class Handshakes:
             except BaseException:
                 own.close()
                 raise
-            await loop.connect_accepted_socket(protocol, own, ssl=tls)
+            await loop.connect_accepted_socket(
+                protocol, own, ssl=tls, ssl_shutdown_timeout=shutdown_s
+            )
 
     async def _turn_of(self, own: socket.socket) -> None:
         await first_byte(own)  # who says nothing is in nobody's way
