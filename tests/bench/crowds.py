@@ -139,14 +139,21 @@ def row_of(title: str, change: Change, seen: Sequence[Seen], losses: Json) -> li
     ]
 
 
+def rows_of(title: str, folder: Path, *, rounds: int) -> list[list[str]]:
+    """Measure a scene. One that breaks down has missed its aims, and the others are still told."""
+    try:
+        found, losses = measure(folder, SCENES[title], list(AIMS_S), rounds=rounds)
+    except LoadError as error:
+        return [[title, "", "", "", "", "MISSED", "", "", str(error)]]
+    return [row_of(title, change, seen, losses) for change, seen in found.items()]
+
+
 def main(options: argparse.Namespace) -> None:
     """Print a row for each kind of change among each crowd."""
     rows = []
-    for number, (title, scene) in enumerate(SCENES.items()):
+    for number, title in enumerate(SCENES):
         if options.only in title:
-            folder = options.folder / f"crowd{number}"
-            found, losses = measure(folder, scene, list(AIMS_S), rounds=options.rounds or 3)
-            rows += [row_of(title, change, seen, losses) for change, seen in found.items()]
+            rows += rows_of(title, options.folder / f"crowd{number}", rounds=options.rounds or 3)
             print(f"  among {title}: done", flush=True)
     print_table(
         ("among", "change", "outage, s", "from, to", "aim", "", "all have heard, s", "terms", ""),

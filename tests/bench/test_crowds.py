@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -28,6 +29,16 @@ def test_an_aim_is_met_by_the_median_and_only_if_nobody_has_lost_anything(
     row = row_of("some", "kill -9", seen, {"sessions lost": lost})
     assert verdict in row
     assert ("1 sessions lost" in row) is bool(lost)
+
+
+def test_a_scene_that_breaks_down_is_a_missed_row(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(crowds, "measure", Mock(side_effect=LoadError("too many")))
+    (row,) = crowds.rows_of("nobody", tmp_path, rounds=1)
+    usual = row_of("nobody", "stop", [Seen(9.0, 0.0, 1)], {})
+    assert (len(row), row.index("MISSED")) == (len(usual), usual.index("MISSED"))
+    assert row[-1] == "too many"
 
 
 @pytest.mark.slow
