@@ -58,8 +58,10 @@ def test_a_crowd_over_tls_comes_through_a_change(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(failover, "AFTER_S", 3.0)
-    scene = Scene(Crowd(5, watches=1, writing=True), cluster=SecureNodes)
+    secure = Mock(wraps=SecureNodes)
+    scene = Scene(Crowd(5, watches=1, writing=True), cluster=secure)
     found, losses = measure(tmp_path, scene, ["kill -9"], rounds=1)
+    secure.assert_called_once()
     assert losses == dict.fromkeys(crowds.LOSSES, 0)
     assert found["kill -9"][0].heard_s > 0
 
