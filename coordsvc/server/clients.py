@@ -121,7 +121,7 @@ class ClientPort:
         """Agree with a stranger on a key; from then on it is like any other client."""
         try:
             with suppress(OSError):  # whatever goes wrong is its own affair
-                await self._handshakes.agree(lambda: client, own, tls, PATIENCE_MS / 1000)
+                await self._handshakes.agree(client, own, tls, PATIENCE_MS / 1000)
         finally:
             self.is_no_stranger(client)
 

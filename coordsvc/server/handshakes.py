@@ -1,8 +1,10 @@
 """Those who come to a port for TLS take turns at agreeing on a key.
 
-A handshake costs a node milliseconds of CPU, and the event loop does all whose first words have
-come in one turn. After a change of the leader that is hundreds: the node falls silent, its clients
-flee to the others with a handshake each, and these fall silent too.
+A handshake costs a node milliseconds of CPU, and the event loop does all whose words have come in
+one turn. After a change of the leader that is hundreds: the node falls silent, its clients flee to
+the others with a handshake each, and these fall silent too. So it takes a turn to begin, and one
+for each flight: what the caller says before it waits for an answer (RFC 8446, section 2). Nobody
+has a turn while the node waits for the caller, so those who stop half-way are in nobody's way.
 """
 
 from __future__ import annotations
@@ -11,31 +13,34 @@ import asyncio
 import select
 import socket
 import ssl
-from collections.abc import Callable
 from typing import Final
 
+from coordsvc.server.flights import Flights
 from coordsvc.server.tls import first_byte
 
 AT_ONCE: Final = 2
 """So many begin in two turns of the loop, which is what it takes to call the next."""
+FLIGHTS_AT_ONCE: Final = 2 * AT_ONCE
+"""A handshake has two: so who has begun does not queue again, unless flights come in a heap."""
 _HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", 0)  # elsewhere than on Linux only a reset shows
 
 
 class Handshakes:
-    """The queue of those whose first words have come."""
+    """The queues of those whose words have come."""
 
     def __init__(self) -> None:
         self._turns = asyncio.Semaphore(AT_ONCE)
+        self._flight_turns = asyncio.Semaphore(FLIGHTS_AT_ONCE)
 
     async def agree(
         self,
-        protocol: Callable[[], asyncio.Protocol],
+        protocol: asyncio.Protocol,
         own: socket.socket,
         tls: ssl.SSLContext,
         within_s: float,
         shutdown_s: float | None = None,
     ) -> None:
-        """Agree on a key with who is at `own`, and hand it to a protocol; or close it.
+        """Agree on a key with who is at `own`, and hand it to `protocol`; or close it.
 
         `shutdown_s` is how long the connection's end may take, if not as long as the loop allows.
 
@@ -50,9 +55,10 @@ class Handshakes:
             except BaseException:
                 own.close()
                 raise
-            await loop.connect_accepted_socket(
-                protocol, own, ssl=tls, ssl_shutdown_timeout=shutdown_s
+            _, flights = await loop.connect_accepted_socket(
+                lambda: Flights(self._flight_turns), own
             )
+            await flights.secure(protocol, tls, shutdown_s)
 
     async def _turn_of(self, own: socket.socket) -> None:
         await first_byte(own)  # who says nothing is in nobody's way

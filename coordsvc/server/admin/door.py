@@ -205,7 +205,7 @@ async def _shake_hands(
     own: socket.socket, handler: web.RequestHandler, tls: ssl.SSLContext, queue: Handshakes
 ) -> None:
     try:
-        await queue.agree(lambda: handler, own, tls, AGREE_S, SHUTDOWN_S)
+        await queue.agree(handler, own, tls, AGREE_S, SHUTDOWN_S)
     except BaseException:
         if handler.transport is None:  # nobody else tells it, and it and its parser keep each other
             handler.connection_lost(None)

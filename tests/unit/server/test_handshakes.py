@@ -10,7 +10,7 @@ from collections import Counter
 import pytest
 import uvloop
 
-from coordsvc.server.handshakes import AT_ONCE, Handshakes
+from coordsvc.server.handshakes import AT_ONCE, FLIGHTS_AT_ONCE, Handshakes
 from coordsvc.server.tls import NONE, server_context
 from tests.certificates import authority, signed
 
@@ -46,7 +46,7 @@ class Door:
         caller.sendall(words)
         for each in (caller, own):
             each.setblocking(False)
-        agreeing = asyncio.create_task(self.handshakes.agree(protocol, own, self.tls, within_s))
+        agreeing = asyncio.create_task(self.handshakes.agree(protocol(), own, self.tls, within_s))
         return caller, own, agreeing
 
     async def count_turns(self, *, until):
@@ -100,6 +100,21 @@ def test_of_a_crowd_few_begin_in_one_turn(run, door, silent_turns):
     run(story())
     assert max(Counter(door.begun).values()) <= AT_ONCE
     assert door.turn < CROWD + 20
+
+
+def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door):
+    async def story():
+        hellos = [door.hello() for _ in range(CROWD)]
+        crowd = [door.comes(hello[:1]) for hello in hellos]
+        for _ in range(3 * CROWD):
+            await asyncio.sleep(0)
+        for (caller, *_), hello in zip(crowd, hellos, strict=True):
+            caller.sendall(hello[1:])
+        await door.count_turns(until=CROWD)
+        await end(crowd)
+
+    run(story())
+    assert max(Counter(door.begun).values()) <= FLIGHTS_AT_ONCE
 
 
 def test_who_is_silent_or_stops_half_way_is_in_nobodys_way(run, door):
