@@ -13,11 +13,12 @@ from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.dialing import DEFAULT_ENDPOINTS, ENDPOINTS_VARIABLE
 from coordsvc_client.endpoints import Endpoints, parse_target
-from coordsvc_client.link import CONNECT_S, SECURE_CONNECT_S_MAX, Link
+from coordsvc_client.link import Link
 from coordsvc_client.model import Data, Seconds, ms_of
 from coordsvc_client.recipes.election import Election
 from coordsvc_client.recipes.lock import Lock
 from coordsvc_client.recipes.membership import Member, MemberData, Membership, members
+from coordsvc_client.route import CONNECT_S, SECURE_CONNECT_S_MAX
 from coordsvc_client.secure import context_of
 from coordsvc_client.silence import SILENCE_MS
 from coordsvc_client.standing import State

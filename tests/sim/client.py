@@ -1,4 +1,4 @@
-"""SimClient: the real client's conversation, driven as `coordsvc_client.link` drives it."""
+"""SimClient: the real client's conversation, driven as the library's link and route drive it."""
 
 from __future__ import annotations
 
@@ -13,19 +13,20 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc_client.claims import Claim, ClaimState
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
-from coordsvc_client.greeting import Greeting, Verdict
+from coordsvc_client.greeting import Verdict
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.moves import Moves
+from coordsvc_client.route import FIRST_CONNECT_S, MOVE_SHARE
 from coordsvc_client.silence import NEVER
 from coordsvc_client.standing import State
+from tests.sim.client_wire import Wire
 from tests.sim.clock import SimClock
-from tests.sim.network import SimNetwork, Stream
+from tests.sim.network import SimNetwork
 from tests.sim.observer import Observer
 from tests.sim.watching import Watching
 from tests.sim.workloads.client import Answer, Done, LockListener, WatchListener
 from tests.sim.world import MS, SECOND, Callback, Micros, Process, Timer
 
-CONNECT: Final[Micros] = 3 * SECOND
 DRAIN: Final[Micros] = SECOND
 ESCAPE_PAUSE: Final[Micros] = 100 * MS
 
@@ -72,11 +73,12 @@ class SimClient:
             client_name=name,
             on_state=self._on_state,
         )
-        self._wire: _Wire | None = None
-        self._next_wire: _Wire | None = None
-        self._moving: _Wire | None = None
+        self._wire: Wire | None = None
+        self._next_wire: Wire | None = None
+        self._moving: Wire | None = None
+        self._awaited: Wire | None = None
         self._moves = Moves()
-        self._escape: _Wire | None = None
+        self._escape: Wire | None = None
         self._fleeing = False
         self._connections = 0
         self._flush_due = False
@@ -263,7 +265,7 @@ class SimClient:
             self._flush_due = True
             self.process.after(0, self._flush)
 
-    def received(self, wire: _Wire, data: bytes) -> None:
+    def received(self, wire: Wire, data: bytes) -> None:
         """Take bytes of a connection. For the wires."""
         if wire is self._wire:
             self.conversation.receive_data(data, self._now_ms())
@@ -303,6 +305,13 @@ class SimClient:
     # Connecting.
 
     def _connect(self) -> None:
+        moving = self._moving
+        if moving is not None and self._next_wire is None:
+            self._awaited = moving
+            wait_s = min(FIRST_CONNECT_S, self.conversation.timeout_ms / 1000 * MOVE_SHARE)
+            self.process.after(int(wait_s * SECOND), lambda: self._end_wait(moving))
+            return
+        self._give_up_move()
         prepared, self._next_wire = self._next_wire, None
         if prepared is not None:
             greeting = prepared.greeting
@@ -313,10 +322,22 @@ class SimClient:
             prepared.stream.abort()
         self._open(self._endpoints.next())
 
-    def _open(self, address: Address) -> _Wire:
-        return _Wire(self, address)
+    def _end_wait(self, moving: Wire) -> None:
+        """Go on to connect, if that was put off for this move."""
+        if moving is self._awaited:
+            self._awaited = None
+            self._give_up_move()
+            self._connect()
 
-    def wire_opened(self, wire: _Wire) -> None:
+    def _give_up_move(self) -> None:
+        moving, self._moving = self._moving, None
+        if moving is not None:
+            moving.give_up()
+
+    def _open(self, address: Address) -> Wire:
+        return Wire(self, address)
+
+    def wire_opened(self, wire: Wire) -> None:
         """A server took the connection. For the wires."""
         if wire is self._escape:
             greeting = wire.greeting = self.conversation.greet(self._now_ms())
@@ -327,25 +348,26 @@ class SimClient:
         if wire is not self._moving:
             self._serve(wire)
             return
-        self._moving = None
-        if self._wire is None or wire.left is not self._wire:
-            wire.stream.abort()
+        if self._wire is None:
+            if self._next_wire is None:
+                self._change_over()
+            self._end_wait(wire)
             return
         self.conversation.draining = True
-        self._moving = wire
         self._poke()
         self.process.after(DRAIN, lambda: self._end_drain(wire))
 
-    def wire_failed(self, wire: _Wire) -> None:
+    def wire_failed(self, wire: Wire) -> None:
         """No server took the connection. For the wires."""
         if wire is self._moving:
             self._moving = None
+            self._end_wait(wire)
         elif wire is self._escape:
             self._give_up_escape(wire)
         else:
             self.process.after(self._endpoints.failed() * MS, self._connect)
 
-    def _end_drain(self, wire: _Wire) -> None:
+    def _end_drain(self, wire: Wire) -> None:
         if wire is self._moving:
             self._change_over()
 
@@ -356,7 +378,7 @@ class SimClient:
         if self._wire is not None:
             self._leave(self._wire)
 
-    def _serve(self, wire: _Wire) -> None:
+    def _serve(self, wire: Wire) -> None:
         assert self._wire is None
         self._wire = wire
         self._connections += 1
@@ -365,7 +387,7 @@ class SimClient:
         self._note_lease()
         self._poke()
 
-    def wire_lost(self, wire: _Wire) -> None:
+    def wire_lost(self, wire: Wire) -> None:
         """The connection has ended. For the wires."""
         if wire is self._wire:
             self._leave(wire)
@@ -375,7 +397,7 @@ class SimClient:
         elif wire is self._escape:
             self._give_up_escape(wire)
 
-    def _leave(self, wire: _Wire) -> None:
+    def _leave(self, wire: Wire) -> None:
         conversation = self.conversation
         was_welcome, farewell = conversation.welcomed, conversation.farewell
         self._moves.served_by(conversation.cluster.node)
@@ -407,11 +429,10 @@ class SimClient:
             return
         self._moves.tried(now)
         self._moving = self._open(parse_address(conversation.cluster.leader_address))
-        self._moving.left = self._wire
 
     # Leaving a silent server.
 
-    def _flee(self, left: _Wire) -> None:
+    def _flee(self, left: Wire) -> None:
         """Greet other servers in turn while this one is silent; go to the first that answers."""
         address = self._endpoints.other(left.address)
         silent = self._wire is left and self.conversation.silence.is_silent
@@ -421,7 +442,7 @@ class SimClient:
         self._escape = self._open(address)
         self._escape.left = left
 
-    def _judge_escape(self, wire: _Wire) -> None:
+    def _judge_escape(self, wire: Wire) -> None:
         greeting, left = wire.greeting, wire.left
         if wire is not self._escape or greeting is None:
             return
@@ -437,46 +458,10 @@ class SimClient:
         self._next_wire = wire
         self._leave(left)
 
-    def _give_up_escape(self, wire: _Wire) -> None:
+    def _give_up_escape(self, wire: Wire) -> None:
         if wire is not self._escape:
             return
         left, self._escape = wire.left, None
         assert left is not None
         wire.stream.abort()
         self.process.after(ESCAPE_PAUSE, lambda: self._flee(left))
-
-
-class _Wire:
-    """One connection."""
-
-    def __init__(self, client: SimClient, address: Address) -> None:
-        self.address = address
-        self.left: _Wire | None = None
-        """From which connection this one is to take over."""
-        self.greeting: Greeting | None = None
-        """Said already, before this connection is taken into use."""
-        self.is_up = False
-        self._client = client
-        self._over = False
-        self.stream: Stream = client.network.connect(
-            client.process, host=client.name, remote=address.host, handler=self
-        )
-        client.process.after(CONNECT, self._give_up_unless_up)
-
-    def opened(self) -> None:
-        self.is_up = True
-        self._client.wire_opened(self)
-
-    def received(self, data: bytes) -> None:
-        self._client.received(self, data)
-
-    def closed(self, reason: str) -> None:
-        if self.is_up:
-            self._client.wire_lost(self)
-        elif not self._over:
-            self._over = True
-            self._client.wire_failed(self)
-
-    def _give_up_unless_up(self) -> None:
-        if not self.is_up:
-            self.stream.abort()

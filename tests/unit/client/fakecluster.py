@@ -10,7 +10,8 @@ import random
 from coordsvc_client.api import Client, start
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints
-from coordsvc_client.link import CONNECT_S, Link
+from coordsvc_client.link import Link
+from coordsvc_client.route import CONNECT_S
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
 from tests.unit.client.virtual_loop import clock_ms

@@ -1,17 +1,14 @@
 import asyncio
 import contextlib
-from unittest.mock import Mock, patch
+from unittest.mock import patch
 
 import pytest
 
 from coordsvc_client import (
     Closed,
     State,
-    Timeout,
 )
 from coordsvc_client.conversation import Conversation
-from coordsvc_client.greeting import Greeting
-from coordsvc_client.link import Wire
 from coordsvc_client.requests import WINDOW, ignore
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
@@ -63,202 +60,6 @@ async def test_an_idle_session_lives_by_its_pings():
     pings = [request for request in cluster.requests if request[0] == ops.PING]
     assert 50 <= len(pings) <= 70
     await c.close()
-
-
-@virtual
-async def test_the_client_moves_to_the_leader_and_follows_it():
-    cluster = FakeCluster(("n1", "n2", "n3"))
-    cluster.leader = "n3"
-    async with await cluster.connect(prefer_leader=True) as c:
-        await asyncio.sleep(0.1)
-        assert c.address.host == "n3"
-        session = c.session
-        cluster.leader = "n1"
-        cluster.pipes[0].send([ops.LEADER, "n1", "n1:2181", 5])
-        await asyncio.sleep(0.1)
-        assert c.address.host == "n1"
-        assert len(cluster.hellos) == 3
-        assert c.session == session
-        await c.create("/a")
-    assert len(cluster.pipes) == 0
-
-
-@virtual
-async def test_a_member_that_was_told_of_is_found_when_those_given_are_gone():
-    cluster = FakeCluster(("n1", "n2", "n9"))
-    cluster.down |= {"n2", "n9"}
-    del cluster.addresses["n9"]
-    async with await cluster.connect() as c:
-        assert c.servers == ()
-        cluster.pipes[0].send([ops.LEADER, "n1", "n1:2181", 5, ["n1:2181", "n9:2181"]])
-        await asyncio.sleep(0.1)
-        assert c.servers == ("n1:2181", "n9:2181")
-        cluster.down = {"n1", "n2"}
-        cluster.drop()
-        await asyncio.sleep(10)
-        assert c.address.host == "n9"
-
-
-@virtual
-async def test_a_leader_out_of_reach_does_not_cost_the_connection():
-    cluster = FakeCluster(("n1", "n2"))
-    cluster.leader = "n2"
-    cluster.down.add("n2")
-    async with await cluster.connect(prefer_leader=True) as c:
-        await asyncio.sleep(1)
-        assert c.address.host == "n1"
-        assert len(cluster.hellos) == 1
-
-
-@virtual
-async def test_a_server_of_another_cluster_is_left():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect() as c:
-        cluster.name = "cell-2"
-        cluster.drop()
-        with pytest.raises(Timeout):
-            await c.get("/", timeout=1)
-
-
-@virtual
-async def test_a_silent_server_is_left_for_one_that_answers_within_the_limit():
-    cluster = FakeCluster(("n1", "n2", "n3"))
-    async with await cluster.connect() as c:
-        await c.create("/a")
-        cluster.frozen.add("n1")
-        began = asyncio.get_running_loop().time()
-        await c.put("/a", b"x")
-        assert asyncio.get_running_loop().time() - began == pytest.approx(1.0, abs=0.02)
-        assert c.address.host == "n2"
-        assert [request[0] for request in cluster.applied].count(ops.PUT) == 1
-        assert len(cluster.pipes) == 1, "the silent one was dropped"
-
-
-@virtual
-async def test_the_way_out_leads_past_servers_that_are_silent_or_down_as_well():
-    cluster = FakeCluster(("n1", "n2", "n3", "n4"))
-    async with await cluster.connect() as c:
-        cluster.frozen |= {"n1", "n2"}
-        cluster.down.add("n3")
-        began = asyncio.get_running_loop().time()
-        await c.create("/a")
-        assert asyncio.get_running_loop().time() - began < 2.5
-        assert c.address.host == "n4"
-
-
-@virtual
-async def test_a_silent_server_that_speaks_again_first_is_stayed_with():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect() as c:
-        cluster.frozen |= {"n1", "n2"}
-        writing = asyncio.create_task(c.create("/a"))
-        await asyncio.sleep(1.5)
-        assert len(cluster.pipes) == 2, "another one is being greeted"
-        cluster.frozen.clear()
-        cluster.pipes[0].send([ops.LEADER, "n1", "n1:2181", 5])
-        await asyncio.sleep(0.01)
-        cluster.answer(cluster.pipes[0], [ops.CREATE, 1, 1, "/a", b"", 0, False, False, 0, []])
-        await writing
-        await asyncio.sleep(2)
-        assert c.address.host == "n1"
-        assert len(cluster.pipes) == 1
-
-
-@virtual
-async def test_with_one_address_there_is_nowhere_to_go():
-    cluster = FakeCluster()
-    async with await cluster.connect() as c:
-        cluster.frozen.add("n1")
-        writing = asyncio.create_task(c.create("/a"))
-        await asyncio.sleep(2)
-        assert len(cluster.hellos) == 1
-        cluster.frozen.clear()
-        cluster.drop()
-        await writing
-
-
-@virtual
-async def test_a_slow_cluster_is_no_silent_server():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect(timeout_ms=30_000) as c:
-        cluster.intercept = lambda _pipe, request: request[0] in ops.MUTATIONS
-        writing = asyncio.create_task(c.create("/a"))
-        await asyncio.sleep(4)
-        assert len(cluster.hellos) == 1
-        cluster.intercept = None
-        cluster.drop()
-        await writing
-
-
-@virtual
-async def test_a_slow_line_is_no_silent_server():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect(timeout=20.0) as c:
-        cluster.bytes_per_s = 150_000
-        await c.put("/a", bytes(1_000_000))
-        assert len(cluster.hellos) == 1
-
-
-@virtual
-async def test_a_line_that_brings_no_more_of_a_large_request_is_left():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect(timeout=20.0) as c:
-        cluster.bytes_per_s = 150_000
-        writing = asyncio.create_task(c.put("/a", bytes(1_000_000)))
-        await asyncio.sleep(2)
-        cluster.pipes[0].get_write_buffer_size = lambda: 700_000
-        await asyncio.sleep(1.6)
-        assert c.address.host == "n2"
-        await writing
-
-
-@virtual
-async def test_the_leader_that_was_left_is_not_followed_back_at_once():
-    cluster = FakeCluster(("n1", "n2"))
-    async with await cluster.connect(prefer_leader=True) as c:
-        cluster.frozen.add("n1")
-        await c.create("/a")
-        await asyncio.sleep(3)
-        assert c.address.host == "n2"
-        cluster.frozen.clear()
-        await asyncio.sleep(3)
-        assert c.address.host == "n1", "later it is"
-
-
-@virtual
-async def test_a_new_client_does_not_wait_long_for_a_silent_server():
-    cluster = FakeCluster(("n1", "n2"))
-    cluster.frozen.add("n1")
-    began = asyncio.get_running_loop().time()
-    async with await cluster.connect(timeout=2.0) as c:
-        assert asyncio.get_running_loop().time() - began < 1.1
-        assert c.address.host == "n2"
-
-
-@virtual
-async def test_closing_while_looking_for_another_server_leaves_nothing_open():
-    cluster = FakeCluster(("n1", "n2"))
-    c = await cluster.connect()
-    cluster.frozen |= {"n1", "n2"}
-    with pytest.raises(Timeout):
-        await c.get("/", timeout=1.5)
-    await c.close()
-    assert cluster.pipes == []
-
-
-@virtual
-async def test_closing_while_moving_to_the_leader_leaves_nothing_open():
-    cluster = FakeCluster(("n1", "n2"))
-    cluster.intercept = lambda _pipe, request: request[0] == ops.GET
-    c = await cluster.connect(prefer_leader=True)
-    asking = asyncio.ensure_future(c.get("/"))
-    await asyncio.sleep(0.1)
-    cluster.pipes[0].send([ops.LEADER, "n2", "n2:2181", 2])
-    await asyncio.sleep(0.1)
-    assert len(cluster.pipes) == 2, "it waits for the answer before it moves"
-    await c.close()
-    assert cluster.pipes == []
-    assert isinstance(await asyncio.gather(asking, return_exceptions=True), list)
 
 
 @virtual
@@ -475,13 +276,3 @@ async def test_what_is_asked_as_the_connection_ends_waits_for_the_next_one():
             pipe.close()
             await c.put("/a", b"")
         write.assert_not_called()
-
-
-@virtual
-async def test_a_connection_that_has_ended_is_not_greeted():
-    async with await FakeCluster().connect() as c:
-        wire, transport = Wire(c.link), Mock()
-    wire.connection_made(transport)
-    wire.connection_lost(None)
-    wire.greet(Greeting(b"hello", session=0, at=0))
-    transport.write.assert_not_called()

@@ -6,7 +6,7 @@ import pytest
 from coordsvc_client import (
     State,
     Timeout,
-    link,
+    route,
 )
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
@@ -61,7 +61,7 @@ async def test_servers_that_agree_on_keys_with_many_are_given_time():
     with pytest.raises(ConnectionError):
         await cluster.connect(timeout=60.0)
     attempts.clear()
-    async with await cluster.connect(timeout=60.0, connect_s_max=link.SECURE_CONNECT_S_MAX):
+    async with await cluster.connect(timeout=60.0, connect_s_max=route.SECURE_CONNECT_S_MAX):
         assert attempts == ["n1", "n2", "n1", "n2", "n1"]
 
 

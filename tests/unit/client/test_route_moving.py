@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc_client.link import FIRST_CONNECT_S
+from coordsvc_client.route import FIRST_CONNECT_S
 from coordsvc_client.wire import codes, ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -20,7 +20,7 @@ def hand_over(cluster, *, dial_s):
         return await dial(factory, host, port)
 
     cluster.leader = "n3"
-    cluster.pipes[0].protocol._link._dial = slowly
+    cluster.pipes[0].protocol._link._route._dial = slowly
     cluster.pipes[0].send([ops.LEADER, "n3", "n3:2181", 2])
     return dialled
 

@@ -1,0 +1,52 @@
+"""One connection, and what it hands over to its owner."""
+
+from unittest.mock import Mock, call
+
+import pytest
+
+from coordsvc_client.connection import Connection, Owner
+from coordsvc_client.endpoints import parse_address
+from coordsvc_client.greeting import Greeting, Verdict
+
+
+@pytest.fixture
+def owner():
+    return Mock(spec=Owner)
+
+
+@pytest.fixture
+def connection(owner):
+    made = Connection(owner, parse_address("n1:2181"))
+    made.connection_made(Mock())
+    return made
+
+
+def test_its_owner_hears_of_bytes_of_room_to_write_and_of_the_end(connection, owner):
+    connection.data_received(b"words")
+    connection.pause_writing()
+    assert connection.paused
+    connection.resume_writing()
+    connection.connection_lost(None)
+    assert (connection.paused, connection.gone, connection.judged.is_set()) == (False, True, True)
+    assert owner.mock_calls == [
+        call.receive(connection, b"words"),
+        call.poke(),
+        call.lost(connection),
+    ]
+
+
+def test_before_it_is_in_use_the_bytes_belong_to_the_greeting(connection, owner):
+    greeting = Mock(hello=b"hello", **{"receive.side_effect": [None, Verdict.TAKE]})
+    connection.greet(greeting)
+    connection.transport.write.assert_called_once_with(b"hello")
+    connection.data_received(b"wel")
+    assert not connection.judged.is_set()
+    connection.data_received(b"come")
+    assert connection.judged.is_set()
+    assert owner.mock_calls == []
+
+
+def test_one_that_has_ended_is_not_greeted(connection):
+    connection.connection_lost(None)
+    connection.greet(Greeting(b"hello", session=0, at=0))
+    connection.transport.write.assert_not_called()
