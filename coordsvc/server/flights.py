@@ -8,7 +8,46 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from typing import cast
+import time
+from collections import deque
+from collections.abc import Callable
+from typing import Final, cast
+
+SHARE_S: Final = 0.005
+"""Of a turn of the loop. By time, not by number: who sends byte by byte must not use up turns."""
+AT_LEAST: Final = 2
+"""One handshake begins in a turn, and has so many flights: with slow keys too no queue grows."""
+PIECE_BYTES: Final = 4_096
+"""So much is read of who waits; the rest stays with the kernel. Most flights are shorter."""
+
+
+class Turns:
+    """Has flights worked on in the order in which they came, a share in each turn of the loop."""
+
+    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
+        self._clock = clock
+        self._waiting: deque[Callable[[], None]] = deque()
+        self._is_due = False
+
+    def add(self, work: Callable[[], None]) -> None:
+        """Have it called in its turn."""
+        self._waiting.append(work)
+        self._go_on()
+
+    def _go_on(self) -> None:
+        if self._waiting and not self._is_due:
+            self._is_due = True
+            asyncio.get_running_loop().call_soon(self._turn)
+
+    def _turn(self) -> None:
+        until, done = self._clock() + SHARE_S, 0
+        try:
+            while self._waiting and (done < AT_LEAST or self._clock() < until):
+                self._waiting.popleft()()
+                done += 1
+        finally:
+            self._is_due = False
+            self._go_on()
 
 
 class _Early(asyncio.Protocol):
@@ -21,17 +60,18 @@ class _Early(asyncio.Protocol):
         self.said += data
 
 
-class Flights(asyncio.Protocol):
+class Flights(asyncio.BufferedProtocol):
     """The protocol of a connection in the clear, until `secure` has returned."""
+
+    __slots__ = ("_kept", "_room", "_tls", "_transport", "_turns")
 
     _transport: asyncio.Transport
 
-    def __init__(self, turns: asyncio.Semaphore) -> None:
+    def __init__(self, turns: Turns) -> None:
         self._turns = turns
-        self._tls = asyncio.BufferedProtocol()  # hears nothing; then the loop's
+        self._tls: asyncio.BufferedProtocol | None = None
+        self._room = bytearray()
         self._kept = b""
-        self._came = asyncio.Event()
-        self._is_lost = False
 
     async def secure(
         self, protocol: asyncio.Protocol, context: ssl.SSLContext, shutdown_s: float | None
@@ -42,55 +82,39 @@ class Flights(asyncio.Protocol):
             OSError: the caller has hung up, speaks no TLS, or is not let in.
 
         """
-        early = _Early()
+        loop, transport, early = asyncio.get_running_loop(), self._transport, _Early()
+        if transport.is_closing():
+            raise ConnectionResetError("it has hung up")
+        loop.call_soon(self._step_in)  # after `start_tls` has taken our place, before it reads
         try:
-            secured = await self._agree(early, context, shutdown_s)
+            secured = await loop.start_tls(
+                transport, early, context, server_side=True, ssl_shutdown_timeout=shutdown_s
+            )
         except BaseException:
-            self._transport.abort()
+            transport.abort()
             raise
-        self._transport.set_protocol(self._tls)
-        self._read_on()
+        if secured is None or self._tls is None:
+            raise ConnectionResetError("it has hung up")  # the loops take that for no error
+        transport.set_protocol(self._tls)
         secured.set_protocol(protocol)
         protocol.connection_made(secured)
         if early.said:
             protocol.data_received(early.said)
 
-    async def _agree(
-        self, early: _Early, context: ssl.SSLContext, shutdown_s: float | None
-    ) -> asyncio.Transport:
-        loop = asyncio.get_running_loop()
-        if self._transport.is_closing():
-            raise ConnectionResetError("it has hung up")
-        passing = loop.create_task(self._pass_on_in_turns())
-        try:
-            secured = await loop.start_tls(
-                self._transport, early, context, server_side=True, ssl_shutdown_timeout=shutdown_s
-            )
-        finally:
-            passing.cancel()
-        if secured is None or self._is_lost:  # of an end without an error the loops say nothing
-            raise ConnectionResetError("it has hung up")
-        return secured
-
-    async def _pass_on_in_turns(self) -> None:
-        # By now `start_tls` has put its protocol in our place; it reads only after this.
+    def _step_in(self) -> None:
         self._tls = cast("asyncio.BufferedProtocol", self._transport.get_protocol())
         self._transport.set_protocol(self)
-        while True:
-            await self._came.wait()
-            async with self._turns:
-                self._pass_on()
-                await asyncio.sleep(0)  # if that was the last flight, this task ends here
-            self._read_on()
+        if self._kept:
+            self._turns.add(self._pass_on)
 
     def _pass_on(self) -> None:
         flight, self._kept = self._kept, b""
-        self._came.clear()
-        while flight and not self._transport.is_closing():
-            room = memoryview(self._tls.get_buffer(len(flight)))
-            size = min(len(room), len(flight))
-            room[:size], flight = flight[:size], flight[size:]
-            self._tls.buffer_updated(size)
+        if self._tls is None or self._transport.is_closing():
+            return
+        memoryview(self._tls.get_buffer(len(flight)))[: len(flight)] = flight
+        self._tls.buffer_updated(len(flight))
+        # If that was the last flight, `secure` is to hand the connection over first.
+        asyncio.get_running_loop().call_soon(self._read_on)
 
     def _read_on(self) -> None:
         if not self._kept and not self._transport.is_closing():
@@ -100,13 +124,23 @@ class Flights(asyncio.Protocol):
         """Keep the transport."""
         self._transport = cast("asyncio.Transport", transport)  # uvloop's is not one by its class
 
-    def data_received(self, data: bytes) -> None:
-        """Keep it, and read no more until it has had its turn."""
-        self._kept += data
+    def get_buffer(self, _sizehint: int) -> bytearray:
+        """Return room for one piece."""
+        self._room = bytearray(PIECE_BYTES)
+        return self._room
+
+    def buffer_updated(self, nbytes: int) -> None:
+        """Keep the piece, and read no more until it has had its turn."""
+        piece, self._room = self._room[:nbytes], bytearray()
+        if not piece:
+            return
+        if self._tls is not None and not self._kept:
+            self._turns.add(self._pass_on)
+        self._kept += piece
         self._transport.pause_reading()
-        self._came.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Have TLS know, which ends `secure`. An end of the caller's words comes here too."""
-        self._is_lost = True
-        self._tls.connection_lost(exc)
+        tls, self._tls = self._tls, None
+        if tls is not None:
+            tls.connection_lost(exc)

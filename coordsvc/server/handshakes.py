@@ -15,13 +15,11 @@ import socket
 import ssl
 from typing import Final
 
-from coordsvc.server.flights import Flights
+from coordsvc.server.flights import Flights, Turns
 from coordsvc.server.tls import first_byte
 
 AT_ONCE: Final = 2
 """So many begin in two turns of the loop, which is what it takes to call the next."""
-FLIGHTS_AT_ONCE: Final = 2 * AT_ONCE
-"""A handshake has two: so who has begun does not queue again, unless flights come in a heap."""
 _HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", 0)  # elsewhere than on Linux only a reset shows
 
 
@@ -30,7 +28,7 @@ class Handshakes:
 
     def __init__(self) -> None:
         self._turns = asyncio.Semaphore(AT_ONCE)
-        self._flight_turns = asyncio.Semaphore(FLIGHTS_AT_ONCE)
+        self._flight_turns = Turns()
 
     async def agree(
         self,

@@ -5,12 +5,12 @@ import contextlib
 import gc
 import socket
 import ssl
-import weakref
+from functools import partial
 
 import pytest
 import uvloop
 
-from coordsvc.server.flights import Flights
+from coordsvc.server.flights import AT_LEAST, PIECE_BYTES, SHARE_S, Flights, Turns
 from coordsvc.server.tls import REQUIRED, server_context
 from tests.certificates import authority, signed
 
@@ -35,6 +35,23 @@ class Heard(asyncio.Protocol):
         self.events.append("lost")
 
 
+class HeldTurns(Turns):
+    """Turns of which there are none inside a `with`."""
+
+    held = None
+
+    def __enter__(self):
+        self.held = []
+
+    def __exit__(self, *_):
+        held, self.held = self.held, None
+        for work in held:
+            self.add(work)
+
+    def add(self, work):
+        (super().add if self.held is None else self.held.append)(work)
+
+
 class Call:
     """A caller who says each flight when the test has it do so, and the node's side of it."""
 
@@ -43,7 +60,7 @@ class Call:
         dials.maximum_version = version
         self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls = dials.wrap_bio(self.incoming, self.outgoing, server_hostname="localhost")
-        self.heard, self.turns = Heard(), asyncio.Semaphore(1)
+        self.heard, self.turns = Heard(), HeldTurns()
 
     async def __aenter__(self):
         with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -130,7 +147,7 @@ def test_each_flight_waits_for_a_turn_and_has_none_while_the_caller_thinks(run, 
             securing = call.secure()
             for _ in range(2):
                 flight = await call.next_flight()
-                async with asyncio.timeout(5), call.turns:
+                with call.turns:
                     call.socket.sendall(flight)
                     assert await call.is_unanswered()
                     assert not securing.done()
@@ -148,7 +165,7 @@ def test_the_rest_of_a_flight_waits_like_its_beginning(run, contexts):
             securing, hello = call.secure(), call.flight()
             call.socket.sendall(hello[:1])
             assert await call.is_unanswered()
-            async with asyncio.timeout(5), call.turns:
+            with call.turns:
                 call.socket.sendall(hello[1:])
                 assert await call.is_unanswered()
             call.socket.sendall(await call.next_flight())
@@ -169,7 +186,7 @@ def test_what_follows_the_last_flight_is_heard_in_order_and_needs_no_turn(run, c
             last = await call.next_flight()
             await call.loop.sock_sendall(call.socket, last + call.sealed(words))
             await until(lambda: len(call.heard.said) == size)
-            async with call.turns:
+            with call.turns:
                 call.socket.sendall(call.sealed(b"more"))
                 await until(lambda: call.heard.said == words + b"more")
             await securing
@@ -194,12 +211,11 @@ def test_a_request_is_heard_though_the_caller_hangs_up_right_behind_it(run, cont
 def test_who_waits_for_a_turn_cannot_fill_the_memory(run, contexts):
     async def story():
         async with Call(contexts) as call:
-            await call.turns.acquire()
-            securing = call.secure()
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(call.loop.sock_sendall(call.socket, bytes(40_000_000)), 0.5)
-            assert len(call.flights._kept) < 1_000_000
-            call.turns.release()
+            with call.turns:
+                securing = call.secure()
+                call.socket.send(bytes(100_000))
+                assert await call.is_unanswered()
+                assert 0 < len(call.flights._kept) <= 2 * PIECE_BYTES
             with pytest.raises(ssl.SSLError):
                 await asyncio.wait_for(securing, 5)
 
@@ -239,8 +255,6 @@ def test_given_up_at_any_moment_it_is_closed_or_handed_over(run, contexts, fligh
             securing.cancel()
             await asyncio.wait([securing])
             assert call.raw.is_closing() == securing.cancelled() == (call.heard.events == [])
-            await asyncio.sleep(0)
-            assert not call.turns.locked()
 
     run(story())
 
@@ -261,12 +275,39 @@ def test_a_node_needs_no_collector_to_free_it(contexts, ends):
                 securing.cancel()
             await asyncio.wait([securing], timeout=5)
             assert securing.cancelled() or (securing.exception() is None) == (ends == "with a key")
-        flights = weakref.ref(call.flights)
         del call.flights, securing
-        assert flights() is None
+        assert not any(type(each) is Flights for each in gc.get_objects())
 
+    gc.collect()
     gc.disable()
     try:
         uvloop.run(story())
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize(("cost_s", "in_a_turn"), [(SHARE_S / 99.5, 100), (SHARE_S * 2, AT_LEAST)])
+def test_a_turn_has_many_cheap_flights_or_few_dear_ones_in_their_order(run, cost_s, in_a_turn):
+    done = []
+
+    async def story():
+        turns = Turns(lambda: len(done) * cost_s)
+        for number in range(3 * in_a_turn):
+            turns.add(partial(done.append, number))
+        for turn in (1, 2, 3):
+            await asyncio.sleep(0)
+            assert done == list(range(turn * in_a_turn))
+
+    run(story())
+
+
+def test_a_flight_that_raises_does_not_hold_up_the_next(run):
+    async def story():
+        turns, complaints, done = Turns(), [], asyncio.Event()
+        asyncio.get_running_loop().set_exception_handler(lambda _, it: complaints.append(it))
+        turns.add(lambda: 1 / 0)
+        turns.add(done.set)
+        await asyncio.wait_for(done.wait(), 5)
+        assert len(complaints) == 1
+
+    run(story())

@@ -10,7 +10,8 @@ from collections import Counter
 import pytest
 import uvloop
 
-from coordsvc.server.handshakes import AT_ONCE, FLIGHTS_AT_ONCE, Handshakes
+from coordsvc.server import flights
+from coordsvc.server.handshakes import AT_ONCE, Handshakes
 from coordsvc.server.tls import NONE, server_context
 from tests.certificates import authority, signed
 
@@ -102,7 +103,9 @@ def test_of_a_crowd_few_begin_in_one_turn(run, door, silent_turns):
     assert door.turn < CROWD + 20
 
 
-def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door):
+def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door, monkeypatch):
+    monkeypatch.setattr(flights, "SHARE_S", 0)
+
     async def story():
         hellos = [door.hello() for _ in range(CROWD)]
         crowd = [door.comes(hello[:1]) for hello in hellos]
@@ -114,7 +117,7 @@ def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door):
         await end(crowd)
 
     run(story())
-    assert max(Counter(door.begun).values()) <= FLIGHTS_AT_ONCE
+    assert max(Counter(door.begun).values()) <= flights.AT_LEAST
 
 
 def test_who_is_silent_or_stops_half_way_is_in_nobodys_way(run, door):
