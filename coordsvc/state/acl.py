@@ -38,6 +38,12 @@ SUPER: Final[Identity] = ("super", "")
 OPERATOR: Final[Who] = (SUPER,)
 """Who comes over the service's own HTTP door."""
 OPEN: Final[tuple[Entry, ...]] = ((ALL, "world", "anyone"),)
+_ANYONE: Final[Identity] = ("world", "anyone")
+
+# Two bits before those of an address: so the beginning of its number tells family and length too.
+_IPV4: Final = 0b10 << 32
+_IPV6: Final = 0b11 << 128
+_NOBODY: Final = -1
 
 _NET: Final = re.compile(r"[0-9a-fA-F:.]+(?:/[0-9]{1,3})?")
 _BYTE: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
@@ -48,31 +54,57 @@ _PLAIN_NET: Final = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}(?:/(?:3[0-2]|[12]?[0
 class Acl:
     """The entries of a node that is not open to everyone. Make it with `acl_of`."""
 
-    __slots__ = ("__weakref__", "_answers", "_who", "entries", "size")
+    __slots__ = ("__weakref__", "_granted", "_grants", "_who", "entries", "size")
 
     def __init__(self, entries: tuple[Entry, ...]) -> None:
         self.entries = entries
         self.size = sum(_ENTRY_BYTES + len(name.encode()) for _, _, name in entries)
         """For how many bytes it counts in the history."""
-        # What was answered about the last one who came, by what was wanted: a multi or a listing
-        # asks the same thousands of times, and to go through hundreds of networks takes long.
-        self._who: Who = ()
-        self._answers: dict[int, bool] = {}
+        self._grants: _Grants | None = None
+        # The last one who came, and what it may do: a multi or a listing asks thousands of times.
+        self._who: Who | None = None
+        self._granted = 0
 
     def allows(self, who: Who, wanted: int) -> bool:
         """Tell whether any entry gives `wanted` (one or several permissions: any of them)."""
         if who != self._who:
-            self._who, self._answers = who, {}
-        answer = self._answers.get(wanted)
-        if answer is None:
-            answer = self._answers[wanted] = self._gives(who, wanted)
-        return answer
+            if self._grants is None:
+                self._grants = _Grants(self.entries)
+            self._who, self._granted = who, self._grants.to(who)
+        return self._granted & wanted != 0
 
-    def _gives(self, who: Who, wanted: int) -> bool:
-        for perms, scheme, name in self.entries:
-            if perms & wanted and _matches(scheme, name, who):
-                return True
-        return SUPER in who
+
+class _Grants:
+    """Permissions by whom they are for: one event is checked for each of thousands of watchers."""
+
+    __slots__ = ("_perms", "_shifts")
+
+    def __init__(self, entries: tuple[Entry, ...]) -> None:
+        self._perms: dict[Identity | int, int] = {}
+        """By identity; for a network, by what its numbers begin with."""
+        shifts: set[int] = set()
+        for perms, scheme, name in entries:
+            key: Identity | int = _ANYONE if scheme == "world" else (scheme, name)
+            if scheme == "ip":
+                number, shift = _span(name)
+                key = number >> shift
+                shifts.add(shift)
+            self._perms[key] = self._perms.get(key, 0) | perms
+        self._shifts = tuple(shifts)
+
+    def to(self, who: Who) -> int:
+        """Return all permissions that somebody has."""
+        if SUPER in who:
+            return ALL
+        perms = self._perms
+        granted = perms.get(_ANYONE, 0)
+        for identity in who:
+            if identity[0] != "ip":
+                granted |= perms.get(identity, 0)
+            elif self._shifts and (number := _number_of(identity[1])):
+                for shift in self._shifts:
+                    granted |= perms.get(number >> shift, 0)
+        return granted
 
 
 _shared: Final[WeakValueDictionary[tuple[Entry, ...], Acl]] = WeakValueDictionary()
@@ -181,15 +213,6 @@ def _is_valid(scheme: str, name: str) -> bool:
             return False
 
 
-def _matches(scheme: str, name: str, who: Who) -> bool:
-    if scheme == "world":
-        return True
-    if scheme == "ip":
-        net = _net(name)
-        return net is not None and any(_is_in(each, net) for each in who)
-    return (scheme, name) in who
-
-
 @lru_cache(1_024)
 def _net(name: str) -> IPv4Network | IPv6Network | None:
     if _NET.fullmatch(name) is None:
@@ -200,17 +223,26 @@ def _net(name: str) -> IPv4Network | IPv6Network | None:
         return None
 
 
-def _is_in(identity: Identity, net: IPv4Network | IPv6Network) -> bool:
-    scheme, address = identity
-    if scheme != "ip":
-        return False
-    own = _address(address)
-    return own is not None and own in net
+def _span(name: str) -> tuple[int, int]:
+    """Return the number of an address in a network, and how many of its last bits are free."""
+    if _PLAIN_NET.fullmatch(name) is not None:
+        address, _, length = name.partition("/")
+        number = int.from_bytes(bytes(map(int, address.split("."))))
+        return _IPV4 | number, 32 - int(length or "32")
+    net = _net(name)
+    if net is None:
+        return _NOBODY, 0
+    return _marked(net.network_address), net.max_prefixlen - net.prefixlen
 
 
-@lru_cache(1_024)
-def _address(name: str) -> IPv4Address | IPv6Address | None:
+@lru_cache(32_768)  # more than a node has connections
+def _number_of(address: str) -> int:
+    """Return the number of an address; 0 if it is none."""
     try:
-        return ip_address(name)
+        return _marked(ip_address(address))
     except ValueError:
-        return None
+        return 0
+
+
+def _marked(address: IPv4Address | IPv6Address) -> int:
+    return (_IPV4 if isinstance(address, IPv4Address) else _IPV6) | int(address)

@@ -1,8 +1,13 @@
 """Access control lists: who matches, what is valid, and that equal ones are one object."""
 
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import codes
+from coordsvc.server.clients import CONNECTIONS_MAX
 from coordsvc.state import acl
 from coordsvc.state.arguments import MalformedCommand
 
@@ -34,6 +39,8 @@ def test_the_open_acl_is_none_and_others_are_shared():
         ((31, "ip", "10.0.0.0/8"), [("ip", "11.9.8.7")], False),
         ((31, "ip", "10.0.0.0/8"), [("ip", "nonsense"), ("digest", "10.0.0.1")], False),
         ((31, "ip", "::1"), [("ip", "::1")], True),
+        ((31, "ip", "::/0"), [("ip", "0.0.0.1")], False),
+        ((31, "ip", "0.0.0.0/0"), [("ip", "::1")], False),
         ((0, "digest", "a:b"), [acl.SUPER], True),
     ],
 )
@@ -43,16 +50,75 @@ def test_who_matches_an_entry(entry, who, expected):
 
 def test_the_same_question_is_answered_without_another_look():
     """A multi asks it 32,768 times in one go, and an ACL may name 256 networks."""
-    acl._net.cache_clear()
+    acl._number_of.cache_clear()
     guard = acl.Acl(tuple((acl.READ, "ip", f"10.{number}.0.0/16") for number in range(256)))
     who = (("ip", "11.0.0.1"),)
     for _ in range(1_000):
         assert not guard.allows(who, acl.READ)
         assert not guard.allows(who, acl.WRITE)
-    looks = acl._net.cache_info()
-    assert looks.hits + looks.misses == 256
+    looks = acl._number_of.cache_info()
+    assert looks.hits + looks.misses == 1
     assert guard.allows((("ip", "10.7.0.1"),), acl.READ), "somebody else is another question"
     assert not guard.allows(who, acl.READ)
+
+
+def test_for_a_crowd_the_entries_are_gone_through_once_and_each_address_is_read_once():
+    class Counted(tuple):
+        __slots__ = ()
+
+        def __iter__(self):
+            looks.append(None)
+            return super().__iter__()
+
+    looks = []
+    acl._net.cache_clear()
+    acl._number_of.cache_clear()
+    guard = acl.Acl(Counted((acl.READ, "ip", f"10.{number}.0.0/16") for number in range(256)))
+    looks.clear()
+    crowd = [(("ip", f"10.255.{at // 256}.{at % 256}"),) for at in range(CONNECTIONS_MAX)]
+    assert all(guard.allows(who, acl.READ) for who in crowd * 2)
+    assert len(looks) == 1
+    assert acl._net.cache_info().misses == 0
+    assert acl._number_of.cache_info().misses == len(crowd)
+
+
+# Few bits, at both ends of an address, so that networks and families meet.
+ADDRESSES = st.sampled_from(
+    [
+        str(kind(high << shift | low))
+        for kind, shift in ((IPv4Address, 30), (IPv6Address, 126))
+        for high in range(4)
+        for low in range(4)
+    ]
+)
+LENGTHS = st.sampled_from(["", *(f"/{n}" for n in (0, 1, 2, "03", 30, 31, 32, 33, 126, 127, 128))])
+NAMED = st.tuples(st.sampled_from(["digest", "sasl", "x509"]), st.sampled_from(["a:b", "::1"]))
+NETWORKS = st.tuples(st.just("ip"), st.builds(str.__add__, ADDRESSES, LENGTHS))
+ENTRIES = st.builds(
+    lambda perms, whom: (perms, *whom), st.integers(-1, 32), NETWORKS | NAMED | st.just(ANYONE)
+)
+WHO = st.lists(st.tuples(st.just("ip"), ADDRESSES | st.just("nonsense")) | NAMED, max_size=3)
+
+
+def is_named(scheme, name, who):
+    """The rule, entry by entry."""
+    if scheme != "ip":
+        return scheme == "world" or (scheme, name) in who
+    addresses = [ip_address(each) for kind, each in who if kind == "ip" and each != "nonsense"]
+    try:
+        return any(address in ip_network(name, strict=False) for address in addresses)
+    except ValueError:
+        return False
+
+
+@settings(max_examples=500)
+@given(st.lists(ENTRIES, max_size=5), st.lists(WHO, min_size=1, max_size=4))
+def test_everybody_has_what_the_entries_that_name_them_give_and_no_more(entries, crowd):
+    guard = acl.Acl(tuple(entries))
+    for who in crowd:
+        given_ones = [perms for perms, scheme, name in entries if is_named(scheme, name, who)]
+        for wanted in (acl.READ, acl.WRITE, acl.CREATE, acl.DELETE, acl.READ | acl.ADMIN):
+            assert guard.allows(tuple(who), wanted) is any(each & wanted for each in given_ones)
 
 
 def test_a_plain_network_is_valid_without_making_one():
