@@ -22,7 +22,7 @@ from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.handshakes import Handshakes
-from coordsvc.server.intake import AT_ONCE_BYTES, Intake
+from coordsvc.server.intake import FEW_BYTES, Intake
 from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
@@ -330,10 +330,13 @@ class ClientSocket(asyncio.Protocol):
 
         Many bytes go to the intake first, which brings them back in portions.
         """
-        if (self._held or len(data) > AT_ONCE_BYTES) and not is_portion:
-            self._port.intake.offer(self, data)
-            return
-        self._counters.bytes_in += len(data)
+        size = len(data)
+        if (self._held or size > FEW_BYTES) and not is_portion:
+            intake = self._port.intake
+            if self._held or not intake.admits(size):
+                intake.offer(self, data)
+                return
+        self._counters.bytes_in += size
         conversation = self._conversation
         if conversation is None:
             self._first += data

@@ -1,7 +1,8 @@
 """Much that clients send at once is taken in portions, between which the loop goes round.
 
 The event loop reads megabytes from a socket before it looks at the next, and a request can be ten
-bytes: one client could keep a leader from its heartbeats for seconds.
+bytes: one client could keep a leader from its heartbeats for seconds. So could two thousand with a
+few kilobytes each, since the loop reads from all of them in one round.
 """
 
 from __future__ import annotations
@@ -13,8 +14,10 @@ from typing import Final, Protocol
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
 
-AT_ONCE_BYTES: Final = 4 * limits.KIB
-"""What is no more than this need not come here: some hundred requests at worst."""
+FEW_BYTES: Final = 256
+"""What is no more than this need not come here: a ping, one request, a dozen at worst."""
+AT_ONCE_BYTES: Final = 16 * limits.KIB
+"""Of all connections together. So much is taken between two looks at the clock, which cost."""
 PORTION_BYTES: Final = 64 * limits.KIB
 SHARE_MS: Final = 20
 """No portion is begun later than this after the first of a round of the loop."""
@@ -36,7 +39,7 @@ class Source(Protocol):
 class Intake:
     """Holds what there is no time for, one read of each connection; they take turns."""
 
-    __slots__ = ("_clock", "_held", "_loop", "_until")
+    __slots__ = ("_clock", "_held", "_loop", "_room", "_until")
 
     def __init__(self, clock: Callable[[], Millis]) -> None:
         self._clock = clock
@@ -44,6 +47,12 @@ class Intake:
         self._held: dict[Source, bytes] = {}
         self._until: Millis | None = None
         """When the share of this round of the loop is used up; None: it is not begun."""
+        self._room = AT_ONCE_BYTES
+
+    def admits(self, size: int) -> bool:
+        """Tell whether so many bytes may be taken at once, and count them. If not, `offer` them."""
+        self._room -= size
+        return self._room >= 0
 
     def offer(self, source: Source, data: bytes) -> None:
         """Have `source` take `data`: as much now as there is time for, behind what is held."""
@@ -90,3 +99,4 @@ class Intake:
                 raise
             if source not in held:
                 source.hold(False)
+        self._room = 0 if held else AT_ONCE_BYTES

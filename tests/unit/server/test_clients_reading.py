@@ -63,6 +63,27 @@ async def test_much_at_once_is_taken_over_several_rounds_of_the_loop_in_its_orde
     writer.close()
 
 
+async def test_a_little_from_each_of_many_is_taken_over_several_rounds_too_but_a_ping_at_once(
+    port, monkeypatch
+):
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    dialled = [await begin(port) for _ in range(20)]
+    *crowd, pinger = port.sockets
+    little, before = b"X" * (intake.AT_ONCE_BYTES // 8), port.driver.counters.bytes_in
+    for socket in crowd:
+        socket.data_received(little)
+    pinger.data_received(b"ping")
+    assert port.driver.counters.bytes_in - before == 9 * len(little) + 4
+    crowd[-1].data_received(b"late")
+    async with asyncio.timeout(5):
+        for (reader, _), said in zip(
+            dialled, [*[little] * 18, little + b"late", b"ping"], strict=True
+        ):
+            assert await reader.readexactly(len(said)) == said
+    for _, writer in dialled:
+        writer.close()
+
+
 async def test_what_is_held_of_a_connection_goes_with_it(port, monkeypatch):
     monkeypatch.setattr(intake, "SHARE_MS", 0)
     _, writer = await begin(port)

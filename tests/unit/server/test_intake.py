@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc.server.intake import PORTION_BYTES, SHARE_MS, Intake
+from coordsvc.server.intake import AT_ONCE_BYTES, PORTION_BYTES, SHARE_MS, Intake
 
 
 class Stand:
@@ -105,3 +105,13 @@ async def test_an_error_ends_its_connection_and_the_others_go_on(stand):
     await rounds(4)
     assert (broken.taken, broken.closed, len(errors)) == (portions(b"1"), True, 1)
     assert (other.taken, other.held) == (b"well", False)
+
+
+async def test_some_bytes_need_no_look_at_the_clock_but_none_while_others_wait(stand):
+    intake, half = stand.intake, AT_ONCE_BYTES // 2
+    assert [intake.admits(half) for _ in range(3)] == [True, True, False]
+    Source(stand, "a").send(portions(b"1", b"2", b"3"))
+    await rounds(1)
+    assert not intake.admits(1)
+    await rounds(1)
+    assert [intake.admits(half) for _ in range(3)] == [True, True, False]
