@@ -27,7 +27,7 @@ from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
-from coordsvc.server.tls import name_of, taken_from
+from coordsvc.server.tls import name_of, taken_from, write_in_records
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
 
@@ -456,7 +456,9 @@ class ClientSocket(asyncio.Protocol):
         data = conversation.data_to_send()
         if data:
             self._counters.bytes_out += len(data)
-            if together is None or self._descriptor < 0 or conversation.closed:
+            if self.secure:
+                write_in_records(transport, data)
+            elif together is None or self._descriptor < 0 or conversation.closed:
                 transport.write(data)
             else:
                 together.add(transport, self._descriptor, data)
