@@ -16,11 +16,13 @@ from coordsvc.base.ids import Millis
 
 FEW_BYTES: Final = 256
 """What is no more than this need not come here: a ping, one request, a dozen at worst."""
+LITTLE_BYTES: Final = 4 * limits.KIB
+"""Up to this does not queue behind bulk, where a session could end before its turn came."""
 AT_ONCE_BYTES: Final = 16 * limits.KIB
-"""Of all connections together. So much is taken between two looks at the clock, which cost."""
+"""So much of all who send little is taken between two looks at the clock, which cost."""
 PORTION_BYTES: Final = 64 * limits.KIB
 SHARE_MS: Final = 20
-"""No portion is begun later than this after the first of a round of the loop."""
+"""No portion is begun later than this after the first of its queue in a round of the loop."""
 
 
 class Source(Protocol):
@@ -37,44 +39,61 @@ class Source(Protocol):
 
 
 class Intake:
-    """Holds what there is no time for, one read of each connection; they take turns."""
+    """Holds what there is no time for: bulk in one queue, and what is little in another."""
 
-    __slots__ = ("_clock", "_held", "_loop", "_room", "_until")
+    __slots__ = ("_bulk", "_little")
 
     def __init__(self, clock: Callable[[], Millis]) -> None:
-        self._clock = clock
-        self._loop = asyncio.get_running_loop()
-        self._held: dict[Source, bytes] = {}
-        self._until: Millis | None = None
-        """When the share of this round of the loop is used up; None: it is not begun."""
-        self._room = AT_ONCE_BYTES
+        self._bulk = _Queue(clock)
+        self._little = _Queue(clock)
 
     def admits(self, size: int) -> bool:
         """Tell whether so many bytes may be taken at once, and count them. If not, `offer` them."""
-        self._room -= size
-        return self._room >= 0
+        if size > LITTLE_BYTES:
+            return False
+        self._little.room -= size
+        return self._little.room >= 0
 
     def offer(self, source: Source, data: bytes) -> None:
         """Have `source` take `data`: as much now as there is time for, behind what is held."""
-        if source in self._held:
-            self._held[source] += data
-            return
+        for queue in (self._bulk, self._little):
+            if source in queue.held:
+                queue.held[source] += data
+                return
+        (self._bulk if len(data) > LITTLE_BYTES else self._little).offer(source, data)
+
+    def finish(self, source: Source) -> None:
+        """Nothing more comes: what is held is taken now, or never. TLS does not wait with that."""
+        if data := self.forget(source):
+            source.data_received(data, True)
+
+    def forget(self, source: Source) -> bytes:
+        """The connection is gone; return what was held of it."""
+        return self._bulk.held.pop(source, b"") or self._little.held.pop(source, b"")
+
+
+class _Queue:
+    """One read of each connection; they take turns."""
+
+    __slots__ = ("_clock", "_loop", "_until", "held", "room")
+
+    def __init__(self, clock: Callable[[], Millis]) -> None:
+        self.held: dict[Source, bytes] = {}
+        self.room = AT_ONCE_BYTES
+        """For bytes that pass it by; there is none while any wait."""
+        self._clock = clock
+        self._loop = asyncio.get_running_loop()
+        self._until: Millis | None = None
+        """When the share of this round of the loop is used up; None: it is not begun."""
+
+    def offer(self, source: Source, data: bytes) -> None:
         at = 0
         while at < len(data) and self._has_time():
             source.data_received(data[at : at + PORTION_BYTES], True)
             at += PORTION_BYTES
         if at < len(data):
-            self._held[source] = data[at:]
+            self.held[source] = data[at:]
             source.hold(True)
-
-    def finish(self, source: Source) -> None:
-        """Nothing more comes: what is held is taken now, or never. TLS does not wait with that."""
-        if data := self._held.pop(source, b""):
-            source.data_received(data, True)
-
-    def forget(self, source: Source) -> None:
-        """The connection is gone."""
-        self._held.pop(source, None)
 
     def _has_time(self) -> bool:
         if self._until is None:
@@ -85,7 +104,7 @@ class Intake:
 
     def _next_round(self) -> None:
         self._until = None
-        held = self._held
+        held = self.held
         while held and self._has_time():
             source = next(iter(held))
             data = held.pop(source)
@@ -94,9 +113,9 @@ class Intake:
             try:
                 source.data_received(data[:PORTION_BYTES], True)
             except Exception:  # as a transport does: what comes behind a gap must not be acted on
-                self.forget(source)
+                held.pop(source, None)
                 source.close()
                 raise
             if source not in held:
                 source.hold(False)
-        self._room = 0 if held else AT_ONCE_BYTES
+        self.room = 0 if held else AT_ONCE_BYTES

@@ -42,6 +42,8 @@ LEVELS: Final = {
 
 _CHATTY: Final = ("aiohttp.access",)
 """A line for each request is what metrics are for."""
+_WRITTEN_IN_VAIN: Final = "SSL connection is closed"
+"""The loop warns so of each record for a client that has just left, before it tells anybody."""
 
 
 class _Lines(structlog.WriteLogger):
@@ -116,6 +118,8 @@ class _Bridge(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Write `record` with its logger's name; levels above error count as error."""
+        if record.msg == _WRITTEN_IN_VAIN:
+            return
         level = min(record.levelno, logging.ERROR)
         self._logger.log(
             level, record.getMessage(), logger=record.name, exc_info=record.exc_info or None

@@ -198,6 +198,8 @@ async def first_byte(own: socket.socket) -> bytes:
 def write_in_records(transport: asyncio.Transport, data: bytes) -> None:
     """Write to a connection over TLS, whose buffer keeps for good the largest size it has had."""
     for at in range(0, len(data), RECORD_BYTES):
+        if transport.is_closing():
+            return
         transport.write(data[at : at + RECORD_BYTES])
 
 

@@ -61,6 +61,7 @@ async def test_over_tls_it_is_written_record_by_record(port, secure, size, write
     """Or each who was once sent a megabyte would keep one."""
     written, large = [], (bytes(range(1, 252)) * size)[:size]
     transport = Mock(spec=asyncio.Transport, write=written.append, get_extra_info={}.get)
+    transport.is_closing.return_value = False
     socket = ClientSocket(port, secure=secure)
     socket.connection_made(transport)
     socket.data_received(b"X")

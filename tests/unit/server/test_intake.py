@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc.server.intake import AT_ONCE_BYTES, PORTION_BYTES, SHARE_MS, Intake
+from coordsvc.server.intake import AT_ONCE_BYTES, LITTLE_BYTES, PORTION_BYTES, SHARE_MS, Intake
 
 
 class Stand:
@@ -108,10 +108,37 @@ async def test_an_error_ends_its_connection_and_the_others_go_on(stand):
 
 
 async def test_some_bytes_need_no_look_at_the_clock_but_none_while_others_wait(stand):
-    intake, half = stand.intake, AT_ONCE_BYTES // 2
-    assert [intake.admits(half) for _ in range(3)] == [True, True, False]
-    Source(stand, "a").send(portions(b"1", b"2", b"3"))
+    intake, fit = stand.intake, AT_ONCE_BYTES // LITTLE_BYTES
+    assert not intake.admits(LITTLE_BYTES + 1)
+    assert [intake.admits(LITTLE_BYTES) for _ in range(fit + 1)] == [*[True] * fit, False]
+    for name in "abc":
+        Source(stand, name).send(bytes(LITTLE_BYTES))
     await rounds(1)
     assert not intake.admits(1)
     await rounds(1)
-    assert [intake.admits(half) for _ in range(3)] == [True, True, False]
+    assert [intake.admits(LITTLE_BYTES) for _ in range(fit + 1)] == [*[True] * fit, False]
+
+
+async def test_who_sends_little_and_who_sends_bulk_do_not_wait_for_one_another(stand):
+    for name in "ABCD":
+        Source(stand, name).send(bytes(LITTLE_BYTES + 1))
+    for name in "abcd":
+        Source(stand, name).send(bytes(LITTLE_BYTES))
+    await rounds(3)
+    assert stand.order == "AaBbCcDd"
+
+
+@pytest.mark.parametrize("sizes", [(1, LITTLE_BYTES + 1), (LITTLE_BYTES + 1, 1)])
+@pytest.mark.parametrize("ends", [False, True])
+async def test_nothing_overtakes_by_the_other_queue(stand, sizes, ends):
+    first, second = b"1" * sizes[0], b"2" * sizes[1]
+    Source(stand, "a").send(first)
+    source = Source(stand, "b")
+    source.send(first)
+    source.send(second)
+    assert (source.taken, source.held) == (b"", True)
+    if ends:
+        stand.intake.finish(source)
+        assert source.taken == first + second
+    await rounds(2)
+    assert source.taken == first + second

@@ -90,6 +90,7 @@ def test_what_the_standard_library_logs_comes_the_same_way_once():
     set_up(level="info", form="json", node="n1", stream=stream)
     logging.getLogger("asyncio").warning("slow %s", "task")
     logging.getLogger("aiohttp.access").info("GET /")
+    logging.getLogger("asyncio").warning("SSL connection is closed")
     logging.getLogger("x").critical("gone")
     with warnings.catch_warnings():
         warnings.simplefilter("always")
