@@ -194,16 +194,19 @@ def test_what_follows_the_last_flight_is_heard_in_order_and_needs_no_turn(run, c
     run(story())
 
 
-def test_a_request_is_heard_though_the_caller_hangs_up_right_behind_it(run, contexts):
+def test_a_request_is_answered_though_the_caller_ends_its_words_right_behind_it(run, contexts):
     async def story():
         async with Call(contexts) as call:
+            call.heard.data_received = lambda data: call.heard.transport.write(data + b"?")
             securing = call.secure()
             call.socket.sendall(call.flight())
             call.socket.sendall(await call.next_flight() + call.sealed(b"ruok"))
             call.socket.shutdown(socket.SHUT_WR)
             await asyncio.wait_for(securing, 5)
             await until(lambda: "lost" in call.heard.events)
-            assert call.heard.said == b"ruok"
+            while sent := await call.loop.sock_recv(call.socket, 65_536):
+                call.incoming.write(sent)
+            assert call.tls.read() == b"ruok?"
 
     run(story())
 

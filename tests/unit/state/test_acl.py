@@ -131,6 +131,13 @@ def test_a_plain_network_is_valid_without_making_one():
         assert acl.fault_of(((31, "ip", name),)), name
 
 
+def test_networks_of_the_two_families_that_begin_alike_are_two():
+    entries = [(acl.READ, "ip", "10.0.0.0/8"), (acl.WRITE, "ip", "a00::/8")]
+    for address, has in (("10.0.0.1", acl.READ), ("a00::1", acl.WRITE)):
+        for wanted in (acl.READ, acl.WRITE):
+            assert allows(entries, [("ip", address)], wanted) is (wanted == has)
+
+
 def test_any_entry_with_the_permission_will_do():
     entries = [(acl.READ, *ANYONE), (acl.WRITE, "digest", "a:b")]
     assert allows(entries, [("digest", "a:b")], acl.WRITE)
