@@ -55,6 +55,7 @@ ROOMS: Final = (
     "client/coordsvc_client/claims.py",
     "client/coordsvc_client/clock.py",
     "client/coordsvc_client/cluster_view.py",
+    "client/coordsvc_client/connection.py",
     "client/coordsvc_client/conversation.py",
     "client/coordsvc_client/greeting.py",
     "client/coordsvc_client/inbox.py",

@@ -12,7 +12,12 @@ from coordsvc_client.upload import FEW, Upload
 
 
 class Owner(Protocol):
-    """Whom connections serve, one at a time."""
+    """Whom connections serve, one at a time.
+
+    Who names this as a base is called directly when compiled.
+    """
+
+    __slots__ = ()
 
     connection: Connection | None
     """The one in use."""

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Final, TypeAlias
 
 from coordsvc_client.clock import clock_ms
-from coordsvc_client.connection import Connection
+from coordsvc_client.connection import Connection, Owner
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints
 from coordsvc_client.lease import WAKE_MS_MAX
@@ -32,7 +32,7 @@ Answer: TypeAlias = "asyncio.Future[tuple[int, int, object]]"
 log: logging.Logger = logging.getLogger("coordsvc_client")
 
 
-class Link:
+class Link(Owner):
     """Keeps one conversation connected until it is closed."""
 
     __slots__ = (
@@ -52,7 +52,7 @@ class Link:
         connect_s_max: float = CONNECT_S,
     ) -> None:
         self.conversation = conversation
-        self.clock = clock
+        self.clock: Callable[[], int] = clock
         self.connection: Connection | None = None
         """The one in use."""
         self._endpoints = endpoints

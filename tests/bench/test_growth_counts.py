@@ -8,17 +8,16 @@ instruction (a lookup, a copy) is not seen: `./dev bench growth` and `large` mea
 from __future__ import annotations
 
 import itertools
-import sys
 from collections.abc import Callable
 from functools import partial
-from types import FrameType
-from typing import Self, cast
+from typing import cast
 
 import pytest
 
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc_client.requests import Done
 from coordsvc_client.wire import codes, framing, ops
+from tests.bench.counting import Instructions
 from tests.bench.lockstep import OUTSTANDING, PATH, VALUE, Group
 
 FEW = 10
@@ -31,34 +30,6 @@ PASSWORD = b"p" * 16
 VERSIONS = [ops.PROTOCOL_VERSION]
 WARM_UP = 2 * OUTSTANDING
 SHARED = "/bench/shared"
-
-
-class Instructions:
-    """Counts what the interpreter carries out of the service and of the client."""
-
-    def __init__(self) -> None:
-        self.count = 0
-
-    def __enter__(self) -> Self:
-        sys.settrace(self._called)
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        sys.settrace(None)
-
-    def _called(
-        self, frame: FrameType, _event: str, _argument: object
-    ) -> Callable[..., object] | None:
-        code = frame.f_code.co_filename
-        if "/coordsvc/" not in code and "/coordsvc_client/" not in code:
-            return None
-        frame.f_trace_lines = False
-        frame.f_trace_opcodes = True
-        return self._stepped
-
-    def _stepped(self, _frame: FrameType, event: str, _argument: object) -> Callable[..., object]:
-        self.count += event == "opcode"
-        return self._stepped
 
 
 def mutate(

@@ -27,7 +27,8 @@ from coordsvc_client import connect
 from coordsvc_client.requests import Done
 from coordsvc_client.wire import codes, ops
 from tests.bench.bare import connect_bare
-from tests.bench.lockstep import OUTSTANDING, PATH, VALUE, Calls, Group
+from tests.bench.counting import Calls
+from tests.bench.lockstep import OUTSTANDING, PATH, VALUE, Group
 from tests.garbage import left_in_cycles
 
 WRITES = 1_000
@@ -94,6 +95,7 @@ def test_a_write_takes_few_calls_in_all_of_leader_followers_and_client(
         write(count)
     each = calls.count / count
     assert each <= most, f"{each:.1f} calls for a write"
+    assert not calls.interpreted(at_least=count)
 
 
 def test_three_replicas_with_nothing_to_do_take_few_calls() -> None:
@@ -153,6 +155,7 @@ def test_a_pair_of_writes_takes_few_calls_in_all(
         run(WRITES)
     each = calls.count / WRITES
     assert each <= most, f"{each:.1f} calls for {pair.__name__}"
+    assert not calls.interpreted(at_least=WRITES)
 
 
 def test_a_lone_write_takes_two_turns_of_the_leader_and_one_of_each_follower() -> None:

@@ -20,8 +20,9 @@ from coordsvc_client.link import Link
 from coordsvc_client.watching import Watch
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
+from tests.bench.counting import Calls
 from tests.bench.flows import FLOWS, Run
-from tests.bench.lockstep import PATH, Calls, Group
+from tests.bench.lockstep import PATH, Group
 from tests.bench.tally import Tally
 
 CONNECTIONS = 20
@@ -90,6 +91,7 @@ async def test_an_answer_and_the_next_request_take_few_calls_of_a_client(
                 wire.data_received(answer)
     each = calls.count / ROUNDS / CONNECTIONS
     assert each <= most, f"{each:.1f} calls for an operation"
+    assert calls.interpreted(at_least=ROUNDS) == {"SessionClient.submit"}
     await asyncio.gather(*(client.link.close() for client in clients))
 
 
@@ -119,6 +121,7 @@ async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loo
     assert tally.complete.is_set()
     each = calls.count / ROUNDS / CONNECTIONS
     assert each <= 18, f"{each:.1f} calls for an event"
+    assert not calls.interpreted(at_least=ROUNDS)
     await asyncio.gather(*(client.link.close() for client in clients))
 
 
@@ -143,4 +146,5 @@ async def test_a_local_read_takes_few_calls_of_a_server_and_leaves_at_once() -> 
             assert len(ends.taken()) == CONNECTIONS
     each = calls.count / ROUNDS / CONNECTIONS
     assert each <= 20, f"{each:.1f} calls for a read"
+    assert not calls.interpreted(at_least=ROUNDS)
     assert hall.dirty == []

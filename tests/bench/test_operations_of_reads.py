@@ -13,7 +13,8 @@ import pytest
 from coordsvc.protocols.native import events
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc_client.wire import framing, ops
-from tests.bench.lockstep import OUTSTANDING, PATH, Calls, Group
+from tests.bench.counting import Calls
+from tests.bench.lockstep import OUTSTANDING, PATH, Group
 
 READS = 1_000
 BATCHES = READS // OUTSTANDING
@@ -71,6 +72,7 @@ def test_a_read_takes_few_calls_in_all_of_leader_followers_and_client(
         counted(group, count=count, outstanding=outstanding, consistency=consistency)
     each = calls.count / count
     assert each <= most, f"{each:.1f} calls for a read"
+    assert not calls.interpreted(at_least=count)
 
 
 def test_an_event_is_packed_once_and_written_once_to_each_watcher(group: Group) -> None:
