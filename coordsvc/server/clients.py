@@ -70,7 +70,7 @@ class ClientPort:
         """Those that have yet to agree on a key, and where they come from."""
         self.agreeing: set[asyncio.Task[None]] = set()
         self._loop = asyncio.get_running_loop()
-        self.intake = Intake(monotonic_ms)
+        self.intake = Intake()
         self._listeners = Listeners()
         self._handshakes = Handshakes()
         self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)

@@ -8,21 +8,31 @@ few kilobytes each, since the loop reads from all of them in one round.
 from __future__ import annotations
 
 import asyncio
+import time
+from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final, Protocol
 
 from coordsvc.base import limits
-from coordsvc.base.ids import Millis
 
 FEW_BYTES: Final = 256
 """What is no more than this need not come here: a ping, one request, a dozen at worst."""
 LITTLE_BYTES: Final = 4 * limits.KIB
-"""Up to this does not queue behind bulk, where a session could end before its turn came."""
+"""Up to this does not queue behind bulk."""
 AT_ONCE_BYTES: Final = 16 * limits.KIB
 """So much of all who send little is taken between two looks at the clock, which cost."""
 PORTION_BYTES: Final = 64 * limits.KIB
+LAP_BYTES: Final = 512 * limits.KIB
+"""The portions of all who wait, together, down to `FEW_BYTES` each. Their pings are not read, so
+the next portion must come up before a session ends: 64 KiB of small reads from 300 take seconds."""
+LAP_MS: Final = 100
+"""Who is through before its part of this gets more: the bytes of a large value cost little."""
 SHARE_MS: Final = 20
-"""No portion is begun later than this after the first of its queue in a round of the loop."""
+"""No turn is begun later than this after the first of its queue in a round of the loop."""
+
+
+def _clock_ms() -> float:
+    return time.monotonic() * 1000
 
 
 class Source(Protocol):
@@ -43,7 +53,8 @@ class Intake:
 
     __slots__ = ("_bulk", "_little")
 
-    def __init__(self, clock: Callable[[], Millis]) -> None:
+    def __init__(self, clock: Callable[[], float] = _clock_ms) -> None:
+        """Prepare; `clock` tells milliseconds and their fractions."""
         self._bulk = _Queue(clock)
         self._little = _Queue(clock)
 
@@ -69,7 +80,8 @@ class Intake:
 
     def forget(self, source: Source) -> bytes:
         """The connection is gone; return what was held of it."""
-        return self._bulk.held.pop(source, b"") or self._little.held.pop(source, b"")
+        held = self._bulk.held.pop(source, None) or self._little.held.pop(source, None)
+        return bytes(held) if held else b""
 
 
 class _Queue:
@@ -77,13 +89,13 @@ class _Queue:
 
     __slots__ = ("_clock", "_loop", "_until", "held", "room")
 
-    def __init__(self, clock: Callable[[], Millis]) -> None:
-        self.held: dict[Source, bytes] = {}
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self.held: OrderedDict[Source, bytearray] = OrderedDict()
         self.room = AT_ONCE_BYTES
         """For bytes that pass it by; there is none while any wait."""
         self._clock = clock
         self._loop = asyncio.get_running_loop()
-        self._until: Millis | None = None
+        self._until: float | None = None
         """When the share of this round of the loop is used up; None: it is not begun."""
 
     def offer(self, source: Source, data: bytes) -> None:
@@ -92,7 +104,7 @@ class _Queue:
             source.data_received(data[at : at + PORTION_BYTES], True)
             at += PORTION_BYTES
         if at < len(data):
-            self.held[source] = data[at:]
+            self.held[source] = bytearray(data[at:])
             source.hold(True)
 
     def _has_time(self) -> bool:
@@ -107,11 +119,9 @@ class _Queue:
         held = self.held
         while held and self._has_time():
             source = next(iter(held))
-            data = held.pop(source)
-            if len(data) > PORTION_BYTES:
-                held[source] = data[PORTION_BYTES:]
+            held.move_to_end(source)
             try:
-                source.data_received(data[:PORTION_BYTES], True)
+                self._give_turn(source)
             except Exception:  # as a transport does: what comes behind a gap must not be acted on
                 held.pop(source, None)
                 source.close()
@@ -119,3 +129,19 @@ class _Queue:
             if source not in held:
                 source.hold(False)
         self.room = 0 if held else AT_ONCE_BYTES
+
+    def _give_turn(self, source: Source) -> None:
+        """Have it take its part of a lap, and as much again as it has had while that is quick."""
+        held, taken = self.held, 0
+        size = max(FEW_BYTES, LAP_BYTES // len(held))
+        until = self._clock() + LAP_MS / len(held)
+        while source in held and taken < PORTION_BYTES:
+            data = held[source]
+            portion = bytes(data[: min(size, PORTION_BYTES - taken)])
+            del data[: len(portion)]
+            if not data:
+                del held[source]
+            source.data_received(portion, True)
+            if self._clock() >= until:
+                return
+            size = taken = taken + len(portion)

@@ -4,7 +4,16 @@ import asyncio
 
 import pytest
 
-from coordsvc.server.intake import AT_ONCE_BYTES, LITTLE_BYTES, PORTION_BYTES, SHARE_MS, Intake
+from coordsvc.server.intake import (
+    AT_ONCE_BYTES,
+    FEW_BYTES,
+    LAP_BYTES,
+    LAP_MS,
+    LITTLE_BYTES,
+    PORTION_BYTES,
+    SHARE_MS,
+    Intake,
+)
 
 
 class Stand:
@@ -26,6 +35,7 @@ class Source:
 
     def data_received(self, data, is_portion):
         assert is_portion
+        assert type(data) is bytes
         assert 0 < len(data) <= PORTION_BYTES
         if data.startswith(b"wrong"):
             raise RuntimeError(self.name)
@@ -77,6 +87,42 @@ async def test_the_share_is_one_for_all_and_they_take_turns(stand):
     assert stand.order == "a"
     await rounds(6)
     assert stand.order == "aababb"
+
+
+@pytest.mark.parametrize(
+    ("count", "size", "portion"),
+    [
+        (64, PORTION_BYTES, LAP_BYTES // 64),
+        (512, LITTLE_BYTES, LAP_BYTES // 512),
+        (4_096, 2 * FEW_BYTES, FEW_BYTES),
+    ],
+)
+async def test_the_more_wait_the_less_of_each_is_taken_before_all_have_been_heard(
+    stand, count, size, portion
+):
+    data = b"".join(b"%8d" % number for number in range(size // 8))
+    Source(stand, "a").send(data)
+    crowd = [Source(stand, "") for _ in range(count)]
+    for source in crowd:
+        source.send(data)
+    await rounds(count)
+    assert {source.taken for source in crowd} == {data[:portion]}
+    await rounds(count * size // portion)
+    assert {(source.taken, source.held) for source in crowd} == {(data, False)}
+
+
+@pytest.mark.parametrize(
+    ("cost_ms", "taken"), [(0, PORTION_BYTES), (0.4, 4 * (LAP_BYTES // LAP_MS))]
+)
+async def test_bytes_that_cost_little_are_not_held_to_the_pace_of_a_crowd(stand, cost_ms, taken):
+    data = b"".join(b"%8d" % number for number in range(PORTION_BYTES))
+    Source(stand, "a").send(portions(b"1"))
+    cheap = Source(stand, "b", cost_ms)
+    cheap.send(data)
+    for _ in range(LAP_MS - 1):  # so each has a millisecond
+        Source(stand, "c").send(portions(b"1"))
+    await rounds(1)
+    assert cheap.taken == data[:taken]
 
 
 async def test_time_that_passed_in_quiet_takes_nothing_from_the_next_share(stand):
