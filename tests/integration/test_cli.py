@@ -170,7 +170,7 @@ def test_a_command_runs_under_a_lock_and_gives_its_exit_code(ctl):
     ctl("lock", "job", "--", "sh", "-c", "kill -TERM $$", code=128 + signal.SIGTERM)
     fenced = 'coordctl() { "$PY" -c "$PROGRAM" "$@"; }; coordctl set /fenced new --fence "$F"'
     ctl("put", "/fenced", "old")
-    shell = f'PY={sys.executable} PROGRAM="{PROGRAM}" F=$COORDSVC_LOCK=$COORDSVC_FENCE; {fenced}'
+    shell = f'PY="{sys.executable}" PROGRAM="{PROGRAM}" F=$COORDSVC_LOCK=$COORDSVC_FENCE; {fenced}'
     ctl("lock", "job", "--", "sh", "-c", shell)
     assert ctl("get", "/fenced") == "new"
     ctl("set", "/fenced", "late", "--fence", f"/locks/job={token}", code=7)

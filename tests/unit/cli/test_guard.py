@@ -16,6 +16,7 @@ from coordsvc.cli.guard import CannotRunError, GuardedChild
 from coordsvc_client import blocking
 from coordsvc_client.blocking import Connection
 
+PYTHON = quote(sys.executable)
 LOYAL = "import sys, time; sys.stdout.write('up'); sys.stdout.flush(); time.sleep(60)"
 COORDCTL = "from coordsvc.cli.ctl import main; main()"
 TAKE_TERMINAL = "import fcntl, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
@@ -88,7 +89,7 @@ def test_what_the_command_has_started_is_ended_with_it(held, server, tmp_path, g
     pid_file = tmp_path / "pid"
     tell = f"echo $$ > {pid_file}.new; mv {pid_file}.new {pid_file}"
     started = f"import os; {group} os.execlp('sh', 'sh', '-c', '{tell}; exec sleep 60')"
-    script = f"trap 'exit 3' TERM; (trap '' TERM; {sys.executable} -c {quote(started)}) & wait"
+    script = f"trap 'exit 3' TERM; (trap '' TERM; {PYTHON} -c {quote(started)}) & wait"
     child = child_of(held, "sh", "-c", script)
 
     def break_when_ready():
@@ -369,7 +370,7 @@ time.sleep(60)
 
 def job_of_a_shell(server, log, group, clean_up_s):
     """Return the real program, and the job that its command has started."""
-    script = f"{sys.executable} -c {quote(JOB)} {clean_up_s} {log} {group}; echo done"
+    script = f"{PYTHON} -c {quote(JOB)} {clean_up_s} {log} {group}; echo done"
     ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
     with ours.stdout:
         return ours, int(ours.stdout.readline())
@@ -387,7 +388,7 @@ def test_the_job_of_a_shell_that_is_ended_cleans_up_before_the_lock_goes(
 
 
 def test_a_job_apart_is_told_when_those_have_ended_who_might_tell_it_themselves(server, tmp_path):
-    job = f"{sys.executable} -c {quote(JOB)}"
+    job = f"{PYTHON} -c {quote(JOB)}"
     log = tmp_path / "log"
     script = f"trap 'exit 0' TERM; {job} 0.3 {log} together & {job} 0 {log} apart & wait"
     ours = coordctl_lock(server, script, program=SOON, stdout=subprocess.PIPE)
@@ -425,7 +426,7 @@ def test_a_hang_up_that_is_ignored_stays_so_for_both(server):
 
 def test_a_job_in_the_background_is_told_too_when_ctrl_c_has_ended_its_shell(server, tmp_path):
     """The terminal sends it to their group, not to us."""
-    job = f"{sys.executable} -c {quote(JOB)} 0 {tmp_path}/log together"
+    job = f"{PYTHON} -c {quote(JOB)} 0 {tmp_path}/log together"
     script = f"trap 'exit 130' INT; {job} & wait"
     terminal, its_end = pty.openpty()
     options = {"start_new_session": True, "stdin": its_end, "stdout": subprocess.PIPE}
@@ -440,7 +441,7 @@ def test_a_job_in_the_background_is_told_too_when_ctrl_c_has_ended_its_shell(ser
 
 def test_orphans_that_we_inherit_are_not_waited_for_when_they_have_ended(server, tmp_path):
     adopt = "import ctypes; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0); "  # PR_SET_CHILD_SUBREAPER
-    script = f"(sleep 60 &); {sys.executable} -c {quote(JOB)} 0.2 {tmp_path}/log apart; echo done"
+    script = f"(sleep 60 &); {PYTHON} -c {quote(JOB)} 0.2 {tmp_path}/log apart; echo done"
     ours = coordctl_lock(server, script, program=adopt + SOON, stdout=subprocess.PIPE)
     with ours.stdout:
         ours.stdout.readline()

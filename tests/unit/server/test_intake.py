@@ -125,6 +125,14 @@ async def test_bytes_that_cost_little_are_not_held_to_the_pace_of_a_crowd(stand,
     assert cheap.taken == data[:taken]
 
 
+async def test_its_own_clock_tells_milliseconds(stand, monkeypatch):
+    monkeypatch.setattr("time.monotonic", lambda: stand.now / 1000)
+    stand.intake = Intake()
+    Source(stand, "a", cost_ms=0.6 * SHARE_MS).send(portions(b"1", b"2", b"3"))
+    monkeypatch.undo()
+    assert stand.order == "aa"
+
+
 async def test_time_that_passed_in_quiet_takes_nothing_from_the_next_share(stand):
     source = Source(stand, "a")
     source.send(b"one")
