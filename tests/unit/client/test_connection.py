@@ -4,20 +4,27 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from coordsvc_client.connection import Connection, Owner
+from coordsvc_client.connection import Connection
 from coordsvc_client.endpoints import parse_address
 from coordsvc_client.greeting import Greeting, Verdict
+from coordsvc_client.wire import ops
+from coordsvc_client.wire.framing import encode_frame
+
+
+def doer(*methods):
+    """A stand-in whose methods return nothing, which compiled callers check."""
+    return Mock(spec=methods, **{f"{name}.return_value": None for name in methods})
 
 
 @pytest.fixture
 def owner():
-    return Mock(spec=Owner)
+    return doer("receive", "poke", "lost")
 
 
 @pytest.fixture
 def connection(owner):
     made = Connection(owner, parse_address("n1:2181"))
-    made.connection_made(Mock())
+    made.connection_made(doer("write"))
     return made
 
 
@@ -36,12 +43,14 @@ def test_its_owner_hears_of_bytes_of_room_to_write_and_of_the_end(connection, ow
 
 
 def test_before_it_is_in_use_the_bytes_belong_to_the_greeting(connection, owner):
-    greeting = Mock(hello=b"hello", **{"receive.side_effect": [None, Verdict.TAKE]})
+    greeting = Greeting(b"hello", session=0, at=0)
+    welcome = encode_frame([[ops.WELCOME]])
     connection.greet(greeting)
     connection.transport.write.assert_called_once_with(b"hello")
-    connection.data_received(b"wel")
+    connection.data_received(welcome[:3])
     assert not connection.judged.is_set()
-    connection.data_received(b"come")
+    connection.data_received(welcome[3:])
+    assert greeting.verdict is Verdict.TAKE
     assert connection.judged.is_set()
     assert owner.mock_calls == []
 
