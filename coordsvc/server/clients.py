@@ -398,6 +398,11 @@ class ClientSocket(asyncio.Protocol):
             self._resting = True
             self._read_or_not()
 
+    @property
+    def missing_bytes(self) -> int:
+        """How many are to come of a frame that is begun; 0 if none is."""
+        return 0 if self._conversation is None else self._conversation.missing_bytes
+
     def hold(self, is_so: bool) -> None:
         """The intake holds bytes of this connection, or no longer."""
         self._held = is_so

@@ -26,7 +26,7 @@ LAP_BYTES: Final = 512 * limits.KIB
 """The portions of all who wait, together, down to `FEW_BYTES` each. Their pings are not read, so
 the next portion must come up before a session ends: 64 KiB of small reads from 300 take seconds."""
 LAP_MS: Final = 100
-"""Who is through before its part of this gets more: the bytes of a large value cost little."""
+"""Who is through before its part of this gets another portion."""
 SHARE_MS: Final = 20
 """No turn is begun later than this after the first of its queue in a round of the loop."""
 
@@ -37,6 +37,10 @@ def _clock_ms() -> float:
 
 class Source(Protocol):
     """A connection."""
+
+    @property
+    def missing_bytes(self) -> int:
+        """How many are to come of a frame that is begun. However many, they are one request."""
 
     def data_received(self, data: bytes, is_portion: bool) -> None:
         """Act on the next bytes."""
@@ -49,14 +53,17 @@ class Source(Protocol):
 
 
 class Intake:
-    """Holds what there is no time for: bulk in one queue, and what is little in another."""
+    """Holds what there is no time for, in queues that do not wait for one another."""
 
-    __slots__ = ("_bulk", "_little")
+    __slots__ = ("_bulk", "_little", "_rests")
 
     def __init__(self, clock: Callable[[], float] = _clock_ms) -> None:
         """Prepare; `clock` tells milliseconds and their fractions."""
         self._bulk = _Queue(clock)
         self._little = _Queue(clock)
+        self._rests = _Queue(clock)
+        """Of frames that are begun, and of streams that have ended. If each read of a long frame
+        waited behind bulk, its client would give up and begin again, for ever."""
 
     def admits(self, size: int) -> bool:
         """Tell whether so many bytes may be taken at once, and count them. If not, `offer` them."""
@@ -67,21 +74,32 @@ class Intake:
 
     def offer(self, source: Source, data: bytes) -> None:
         """Have `source` take `data`: as much now as there is time for, behind what is held."""
-        for queue in (self._bulk, self._little):
-            if source in queue.held:
-                queue.held[source] += data
-                return
-        (self._bulk if len(data) > LITTLE_BYTES else self._little).offer(source, data)
+        if (queue := self._queue_of(source)) is not None:
+            queue.held[source] += data
+        elif len(data) <= LITTLE_BYTES:
+            self._little.offer(source, data)
+        elif len(data) <= source.missing_bytes + FEW_BYTES:
+            self._rests.offer(source, data)
+        else:
+            self._bulk.offer(source, data)
 
     def finish(self, source: Source) -> None:
-        """Nothing more comes: what is held is taken now, or never. TLS does not wait with that."""
-        if data := self.forget(source):
-            source.data_received(data, True)
+        """Nothing more comes: what is held is taken now if there is time, or never.
+
+        TLS does not wait with its end. What is dropped has no answer, as when a connection breaks.
+        """
+        self._rests.give(source, self.forget(source))
 
     def forget(self, source: Source) -> bytes:
         """The connection is gone; return what was held of it."""
-        held = self._bulk.held.pop(source, None) or self._little.held.pop(source, None)
-        return bytes(held) if held else b""
+        queue = self._queue_of(source)
+        return b"" if queue is None else bytes(queue.held.pop(source))
+
+    def _queue_of(self, source: Source) -> _Queue | None:
+        for queue in (self._bulk, self._little, self._rests):
+            if source in queue.held:
+                return queue
+        return None
 
 
 class _Queue:
@@ -99,13 +117,17 @@ class _Queue:
         """When the share of this round of the loop is used up; None: it is not begun."""
 
     def offer(self, source: Source, data: bytes) -> None:
+        if left := self.give(source, data):
+            self.held[source] = bytearray(left)
+            source.hold(True)
+
+    def give(self, source: Source, data: bytes) -> bytes:
+        """Have it take as much as there is time for; return what is left."""
         at = 0
         while at < len(data) and self._has_time():
             source.data_received(data[at : at + PORTION_BYTES], True)
             at += PORTION_BYTES
-        if at < len(data):
-            self.held[source] = bytearray(data[at:])
-            source.hold(True)
+        return data[at:]
 
     def _has_time(self) -> bool:
         if self._until is None:
@@ -131,17 +153,17 @@ class _Queue:
         self.room = 0 if held else AT_ONCE_BYTES
 
     def _give_turn(self, source: Source) -> None:
-        """Have it take its part of a lap, and as much again as it has had while that is quick."""
+        """Have it take its part of a lap, again while that is quick; a longer frame to its end."""
         held, taken = self.held, 0
-        size = max(FEW_BYTES, LAP_BYTES // len(held))
+        size = min(max(FEW_BYTES, LAP_BYTES // len(held)), PORTION_BYTES)
         until = self._clock() + LAP_MS / len(held)
-        while source in held and taken < PORTION_BYTES:
+        while source in held:
             data = held[source]
-            portion = bytes(data[: min(size, PORTION_BYTES - taken)])
+            portion = bytes(data[: max(size, source.missing_bytes)])
             del data[: len(portion)]
             if not data:
                 del held[source]
             source.data_received(portion, True)
-            if self._clock() >= until:
+            taken += len(portion)
+            if source.missing_bytes <= size and (taken >= PORTION_BYTES or self._clock() >= until):
                 return
-            size = taken = taken + len(portion)

@@ -91,6 +91,11 @@ class FrameSplitter:
         """Whether no unfinished frame is kept."""
         return self._kept is None
 
+    @property
+    def missing_bytes(self) -> int:
+        """How many are to come of the unfinished frame, or of its length; 0 without one."""
+        return max(self._missing, 0)
+
     def split(self, data: bytes) -> list[bytes]:
         """Take the next bytes; return the bodies of the frames that are now complete.
 

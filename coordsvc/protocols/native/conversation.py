@@ -74,6 +74,11 @@ class NativeConversation(Connection):
 
     # ------------------------------------------------------------------ from the client
 
+    @property
+    def missing_bytes(self) -> int:
+        """How many are to come of a frame that is begun; 0 if none is."""
+        return self._splitter.missing_bytes
+
     def receive_data(self, data: bytes, now: Millis) -> None:
         """Take what came from the client."""
         if self._stage == CLOSED:

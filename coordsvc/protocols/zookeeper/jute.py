@@ -157,6 +157,11 @@ class FrameSplitter:
         self._kept = bytearray()
         self._missing = 0  # until the kept frame is whole, or at least its length
 
+    @property
+    def missing_bytes(self) -> int:
+        """How many are to come of the unfinished frame, or of its length; 0 without one."""
+        return max(self._missing, 0)
+
     def split(self, data: bytes) -> list[bytes]:
         """Take the next bytes; return the bodies of the frames that are now complete.
 

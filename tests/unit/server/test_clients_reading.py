@@ -1,10 +1,13 @@
 """When a connection is read, and how much of it at a time."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
 from coordsvc.server import intake
+from coordsvc.server.clients import ClientSocket
+from coordsvc_client.wire.framing import frame_of
 from tests.unit.server import test_clients
 from tests.unit.server.test_clients import EchoTalk, begin, dial
 
@@ -84,6 +87,17 @@ async def test_a_little_from_each_of_many_is_taken_over_several_rounds_too_but_a
         writer.close()
 
 
+@pytest.mark.parametrize("first", [b"\x98", b"\0"], ids=["native", "zookeeper"])
+async def test_the_intake_is_told_how_much_of_a_frame_is_missing(node, first):
+    socket, frame = ClientSocket(node.server.clients), frame_of(first.ljust(100, b"\0"))
+    socket.connection_made(Mock(**{"get_extra_info.return_value": None}))
+    missing = [socket.missing_bytes]
+    for piece in (frame[:14], frame[14:44], frame[44:] + frame):
+        socket.data_received(piece)
+        missing.append(socket.missing_bytes)
+    assert missing == [0, 90, 60, 0]
+
+
 async def test_what_is_held_of_a_connection_goes_with_it(port, monkeypatch):
     monkeypatch.setattr(intake, "SHARE_MS", 0)
     _, writer = await begin(port)
@@ -102,6 +116,7 @@ async def test_what_is_held_is_answered_before_the_end_of_the_stream_closes(port
     (socket,) = port.sockets
     much = b"X" * 3 * intake.PORTION_BYTES
     socket.data_received(much)
+    monkeypatch.setattr(intake, "SHARE_MS", 60_000)
     socket.eof_received()  # as TLS does, held or not
     socket.close()
     async with asyncio.timeout(5):

@@ -8,12 +8,12 @@ from coordsvc.server.intake import (
     AT_ONCE_BYTES,
     FEW_BYTES,
     LAP_BYTES,
-    LAP_MS,
     LITTLE_BYTES,
     PORTION_BYTES,
     SHARE_MS,
     Intake,
 )
+from coordsvc_client.wire.framing import FrameSplitter, frame_of
 
 
 class Stand:
@@ -25,6 +25,8 @@ class Stand:
 
 class Source:
     """Takes `cost_ms` for each portion."""
+
+    missing_bytes = 0
 
     def __init__(self, stand, name, cost_ms=SHARE_MS):
         self.stand, self.name, self.cost_ms = stand, name, cost_ms
@@ -48,6 +50,21 @@ class Source:
 
     def close(self):
         self.closed = True
+
+
+class Framed(Source):
+    """Takes `cost_ms` for each frame, when it is whole."""
+
+    def __init__(self, stand, name, cost_ms=SHARE_MS):
+        super().__init__(stand, name, cost_ms)
+        self.splitter, self.bodies = FrameSplitter(), []
+
+    def data_received(self, data, is_portion):
+        bodies = self.splitter.split(data)
+        self.missing_bytes = self.splitter.missing_bytes
+        self.bodies += bodies
+        self.stand.now += self.cost_ms * len(bodies)
+        self.stand.order += self.name * len(bodies)
 
 
 @pytest.fixture
@@ -111,18 +128,77 @@ async def test_the_more_wait_the_less_of_each_is_taken_before_all_have_been_hear
     assert {(source.taken, source.held) for source in crowd} == {(data, False)}
 
 
-@pytest.mark.parametrize(
-    ("cost_ms", "taken"), [(0, PORTION_BYTES), (0.4, 4 * (LAP_BYTES // LAP_MS))]
-)
+@pytest.mark.parametrize(("cost_ms", "taken"), [(0, PORTION_BYTES), (0.3, 3 * LAP_BYTES // 128)])
 async def test_bytes_that_cost_little_are_not_held_to_the_pace_of_a_crowd(stand, cost_ms, taken):
     data = b"".join(b"%8d" % number for number in range(PORTION_BYTES))
-    Source(stand, "a").send(portions(b"1"))
     cheap = Source(stand, "b", cost_ms)
-    cheap.send(data)
-    for _ in range(LAP_MS - 1):  # so each has a millisecond
-        Source(stand, "c").send(portions(b"1"))
+    queue_before_a_crowd(stand, cheap, data)
     await rounds(1)
     assert cheap.taken == data[:taken]
+
+
+def queue_before_a_crowd(stand, source, data):
+    """Have it be the first of 128 that wait with bulk, so that each has 0.8 ms."""
+    Source(stand, "").send(portions(b"1"))
+    source.send(data)
+    for _ in range(127):
+        Source(stand, "").send(portions(b"1"))
+
+
+async def test_a_long_frame_waits_behind_bulk_once_in_however_many_reads_it_comes(stand):
+    source, body, read = Framed(stand, "b"), bytes(range(250)) * 4_000, 256_000
+    data = frame_of(body) + frame_of(b"ping")
+    queue_before_a_crowd(stand, source, data[:read])
+    await rounds(1)
+    for at in range(read, len(data), read):
+        assert not source.held
+        source.send(data[at : at + read])
+    assert source.bodies == [body, b"ping"]
+
+
+async def test_bulk_does_not_pass_a_crowd_as_the_rest_of_a_frame(stand):
+    source, data = Framed(stand, "b"), frame_of(bytes(20_000)) + frame_of(b"read") * 100
+    queue_before_a_crowd(stand, source, data[:10_000])
+    await rounds(1)
+    source.send(data[10_000:])
+    assert (source.bodies, source.held) == ([], True)
+
+
+async def test_a_turn_that_is_used_up_ends_with_its_long_frame(stand):
+    source = Framed(stand, "b")
+    queue_before_a_crowd(stand, source, frame_of(b"read") + frame_of(bytes(9_000)) * 3)
+    await rounds(1)
+    assert source.bodies == [b"read", bytes(9_000)]
+
+
+async def test_a_cheap_value_earns_no_larger_portion_of_the_requests_behind_it(stand):
+    source, request = Framed(stand, "b", cost_ms=0.1), frame_of(b"read")
+    queue_before_a_crowd(stand, source, frame_of(bytes(33_000)) + request * 5_000)
+    await rounds(1)
+    assert len(source.bodies) == 1 + LAP_BYTES // 128 // len(request)
+
+
+async def test_the_rests_of_many_frames_take_turns_too_and_nothing_overtakes_them(stand):
+    crowd, data = [Framed(stand, name) for name in "abc"], frame_of(bytes(9_000))
+    for source in crowd:
+        source.send(data[:10])
+    for source in crowd:
+        source.send(data[10:])
+    crowd[-1].send(frame_of(b"late"))
+    assert stand.order == "a"
+    await rounds(2)
+    assert stand.order == "abcc"
+    assert crowd[-1].bodies == [bytes(9_000), b"late"]
+
+
+async def test_streams_that_end_have_one_share_among_them_and_what_is_left_is_dropped(stand):
+    Source(stand, "").send(portions(b"1"))
+    crowd = [Source(stand, name, cost_ms=0.4 * SHARE_MS) for name in "abc"]
+    for source in crowd:
+        source.send(portions(b"1", b"2"))
+        stand.intake.finish(source)
+    await rounds(3)
+    assert [source.taken for source in crowd] == [portions(b"1", b"2"), portions(b"1"), b""]
 
 
 async def test_its_own_clock_tells_milliseconds(stand, monkeypatch):
