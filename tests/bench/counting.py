@@ -60,6 +60,7 @@ class Instructions:
         self.count = 0
 
     def __enter__(self) -> Self:
+        sys._getframe().f_trace_opcodes = True  # 3.12 tells of none unless asked beforehand
         sys.settrace(self._called)
         return self
 
@@ -71,6 +72,7 @@ class Instructions:
     ) -> Callable[..., object] | None:
         if not _is_ours(frame):
             return None
+        frame.f_trace = self._stepped  # since 3.13, what follows has no effect without it
         frame.f_trace_lines = False
         frame.f_trace_opcodes = True
         return self._stepped
