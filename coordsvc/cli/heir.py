@@ -1,49 +1,36 @@
-"""Ending processes that nobody else would end any more."""
+"""Ending a process that nobody else would end any more."""
 
 from __future__ import annotations
 
 import contextlib
 import subprocess
-from collections.abc import Iterable
-from types import TracebackType
-from typing import Final, Self
+from typing import Final
 
-SCRIPT: Final = "while read -r line; do left=$line; done; kill -KILL $left"
+SCRIPT: Final = 'read -r nothing; kill -s KILL -- "$1"'
 """Its input ends when we do, however that comes about."""
 
 
 class Heir:
-    """`with Heir() as heir:`; a shell that kills what was left to it last, if we are killed."""
+    """A shell that kills what was left to it when we end."""
 
     def __init__(self) -> None:
         self._shell: subprocess.Popen[bytes] | None = None
 
-    def __enter__(self) -> Self:
-        """Start it, where there is a shell."""
+    def leave(self, pid: int) -> None:
+        """Leave this process to it (negative: this group) and no other, where there is a shell."""
+        self.dismiss()
         with contextlib.suppress(OSError):
             self._shell = subprocess.Popen(  # noqa: S603
-                ["/bin/sh", "-c", SCRIPT],
-                bufsize=0,
+                ["/bin/sh", "-c", SCRIPT, "heir", str(pid)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 process_group=0,  # Ctrl-C is for us
             )
-        return self
 
-    def leave(self, pids: Iterable[int]) -> None:
-        """Leave these processes to it, and no others."""
-        if self._shell is not None and self._shell.stdin is not None:
-            with contextlib.suppress(BrokenPipeError):  # somebody has killed it
-                self._shell.stdin.write(" ".join(map(str, pids)).encode() + b"\n")
-
-    def __exit__(
-        self,
-        exc_type: type[BaseException] | None,
-        exc: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """End it; nothing is left to it any more."""
-        if self._shell is not None:
-            self._shell.kill()
-            self._shell.communicate()
+    def dismiss(self) -> None:
+        """Have it kill nothing: once a process has ended, another may get its number."""
+        shell, self._shell = self._shell, None
+        if shell is not None:
+            shell.kill()
+            shell.communicate()

@@ -14,17 +14,13 @@ import os
 import shutil
 import signal
 import socket
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypedDict, cast
 
-from coordsvc.cli.heir import Heir
+from coordsvc.cli.localnode import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan
 
-HOST: Final = "127.0.0.1"
 STOP_S: Final = 5.0
 """How long a node may take to stop before it is killed."""
 TIMING: Final = ["--heartbeat-ms", "50"]
@@ -33,7 +29,6 @@ machine that all nodes share, less brings elections for nothing."""
 STATE_FILE: Final = "dev.json"
 CONTROL_PIPE: Final = "control"
 
-RUNNING, PAUSED, STOPPED, DEAD = "running", "paused", "stopped", "dead"
 OUTCOME: Final = {
     "kill": STOPPED,
     "stop": STOPPED,
@@ -46,32 +41,6 @@ OUTCOME: Final = {
 
 class DevError(Exception):
     """The cluster cannot run like this; the text says what to do."""
-
-
-@dataclass(frozen=True, slots=True)
-class NodePlan:
-    """Where one node listens and writes."""
-
-    name: str
-    folder: Path
-    client_port: int
-    peer_port: int
-    http_port: int
-
-    @property
-    def log_path(self) -> Path:
-        """Return the file that takes what it logs."""
-        return self.folder.with_suffix(".log")
-
-    @property
-    def client_address(self) -> str:
-        """Return where clients reach it."""
-        return f"{HOST}:{self.client_port}"
-
-    @property
-    def http_address(self) -> str:
-        """Return where its HTTP is reached."""
-        return f"{HOST}:{self.http_port}"
 
 
 class NodeState(TypedDict):
@@ -141,71 +110,6 @@ def _refuse_if_taken(port: int) -> None:
         probe.bind((HOST, port))
 
 
-class LocalNode:
-    """One node process."""
-
-    def __init__(self, plan: NodePlan, arguments: list[str]) -> None:
-        self.plan = plan
-        self.state = STOPPED
-        self.module = "coordsvc"
-        """What to run, as `python -m` takes it."""
-        self._arguments = arguments
-        self._process: subprocess.Popen[bytes] | None = None
-
-    @property
-    def pid(self) -> int:
-        """Return its process, or 0."""
-        return self._process.pid if self._process and self.state in (RUNNING, PAUSED) else 0
-
-    def start(self) -> None:
-        """Start the process. It has a process group of its own: Ctrl-C reaches the parent only."""
-        assert not self.pid, "it runs already"
-        # -P: the folder we are called in is somebody's project, whose secrets.py is not Python's.
-        command = [sys.executable, "-P", "-m", self.module, "serve", *self._arguments]
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("COORDSVC_")}
-        with self.plan.log_path.open("ab") as log:
-            self._process = subprocess.Popen(  # noqa: S603
-                command,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=environment,
-                process_group=0,
-            )
-        self.state = RUNNING
-
-    def send(self, number: signal.Signals) -> None:
-        """Send a signal if the process is there."""
-        if self.pid and self._process:
-            self._process.send_signal(number)
-
-    def wait(self, until: float) -> None:
-        """Wait for the end of the process, at `until` (monotonic) by force."""
-        if self._process is None:
-            return
-        try:
-            self._process.wait(max(0.0, until - time.monotonic()))
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.wait()
-
-    def death(self) -> int | None:
-        """Return the exit code if it has just been found dead without being asked to end."""
-        if self.state not in (RUNNING, PAUSED) or self._process is None:
-            return None
-        code = self._process.poll()
-        if code is not None:
-            self.state = DEAD
-        return code
-
-    def last_words(self) -> str:
-        """Return the last line it logged."""
-        with contextlib.suppress(OSError):
-            lines = self.plan.log_path.read_text(errors="replace").splitlines()
-            return lines[-1] if lines else ""
-        return ""
-
-
 class LocalCluster:
     """All nodes, and the two files that let other commands see and break them."""
 
@@ -217,7 +121,6 @@ class LocalCluster:
         common = ["--cluster", "dev", "--members", members, "--log-format", "json", *extra]
         self.nodes = [LocalNode(p, [*_own_arguments(p), *common]) for p in plans]
         self.control = -1
-        self._heir = Heir()
         self._held = contextlib.ExitStack()
 
     def start(self, *, fresh: bool) -> None:
@@ -233,7 +136,6 @@ class LocalCluster:
         if not fresh:
             self._refuse_another_number()
         self._held = take_ports(tuple(node.plan for node in self.nodes))
-        self._held.enter_context(self._heir)
         if fresh:
             self._forget()
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -272,8 +174,7 @@ class LocalCluster:
             )
 
     def save(self) -> None:
-        """Write `dev.json` anew, and leave who runs to the heir."""
-        self._heir.leave(node.pid for node in self.nodes if node.pid)
+        """Write `dev.json` anew."""
         state: DevState = {
             "pid": os.getpid(),
             "nodes": [

@@ -10,6 +10,7 @@ from typing import Final
 
 from coordsvc.cli import localcluster
 from coordsvc.cli.localcluster import DevError, LocalCluster
+from coordsvc.cli.localnode import RUNNING
 from coordsvc_client.blocking import Connection, Unreachable
 from coordsvc_client.clock import clock_ms
 from coordsvc_client.dialing import host_and_port
@@ -83,7 +84,7 @@ def wait_until_back(folder: Path, name: str) -> None:
     until = time.monotonic() + READY_S
     while True:
         node = localcluster.node_in(localcluster.read_state(folder), name)
-        if node["state"] != localcluster.RUNNING or time.monotonic() > until:
+        if node["state"] != RUNNING or time.monotonic() > until:
             log = folder / f"{name}.log"
             raise DevError(f"{name} is {node['state']} but takes no connections; see {log}")
         if _listens(node["client"]):
@@ -105,7 +106,7 @@ def leader_of(folder: Path) -> str:
     Followers go on naming one that has just been killed or frozen: that is none.
     """
     nodes = localcluster.read_state(folder)["nodes"]
-    running = {n["client"]: n["name"] for n in nodes if n["state"] == localcluster.RUNNING}
+    running = {n["client"]: n["name"] for n in nodes if n["state"] == RUNNING}
     until = time.monotonic() + LEADER_S
     while running and time.monotonic() < until:
         with Connection(list(running), with_session=False) as connection:

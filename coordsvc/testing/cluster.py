@@ -9,7 +9,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-from coordsvc.cli.localcluster import TIMING, DevError, LocalCluster, LocalNode, NodePlan
+from coordsvc.cli.localcluster import TIMING, DevError, LocalCluster
+from coordsvc.cli.localnode import LocalNode, NodePlan
 from coordsvc.cli.localready import leader_of, wait_until_listens, wait_until_ready
 from coordsvc.testing.ports import free_ports
 

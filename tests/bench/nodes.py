@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from coordsvc.cli.localcluster import HOST, STOPPED
+from coordsvc.cli.localnode import HOST, STOPPED
 from tests.bench import proc
 from tests.integration.cluster import Cluster
 

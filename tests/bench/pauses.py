@@ -16,7 +16,7 @@ from functools import partial
 from typing import NamedTuple
 from urllib.request import ProxyHandler, build_opener
 
-from coordsvc.cli.localcluster import RUNNING
+from coordsvc.cli.localnode import RUNNING
 from coordsvc_client import connect
 from tests.bench import proc, workloads
 from tests.bench.figures import print_table

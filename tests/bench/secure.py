@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coordsvc.cli.localcluster import HOST, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, LocalNode, NodePlan
 from tests.bench.nodes import Nodes
 from tests.certificates import authority, signed
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import subprocess
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,7 +10,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import ClassVar, Self
 
-from coordsvc.cli.localcluster import HOST, RUNNING, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, LocalNode, NodePlan
 from coordsvc.testing.ports import free_ports
 from tests.chaos.machinery import BadDisks, Clocks, MissingError, Network, SmallDisks
 from tests.integration.cluster import Cluster
@@ -54,17 +52,7 @@ class PlacedNode(LocalNode):
 
     def start(self) -> None:
         """Start the process, where it belongs."""
-        clean = {k: v for k, v in os.environ.items() if not k.startswith("COORDSVC_")}
-        with self.plan.log_path.open("ab") as log:
-            self._process = subprocess.Popen(
-                self._arguments,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=clean | self._variables,
-                process_group=0,
-            )
-        self.state = RUNNING
+        self._spawn(self._arguments, self._variables)
 
 
 class ChaosCluster(Cluster):

@@ -8,7 +8,7 @@ import shutil
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
-from coordsvc.cli.localcluster import STOPPED
+from coordsvc.cli.localnode import STOPPED
 from tests.chaos.cluster import ChaosCluster
 from tests.chaos.load import Load
 from tests.sim.verdicts import NoProgress, RunFailed
@@ -222,12 +222,12 @@ class Faults:
         log.write_bytes(content)
         self._cluster.restart(name)
         node = self._cluster.nodes[name]
-        while node._process.poll() is None:
+        while (code := node.death()) is None:
             await self._load.run(0.2)
             if await self._ask(name, "/v1/cluster"):
                 return f"{name} unseen"  # what it hit had been replaced by a snapshot
         node.state = STOPPED
-        if node._process.returncode != EXIT_FATAL or log.name not in node.last_words():
+        if code != EXIT_FATAL or log.name not in node.last_words():
             raise NodeDied(f"{name}: damage in {log.name}: {node.last_words()}")
         shutil.rmtree(self._cluster.data_of(name))
         await self._replace(name)
@@ -382,13 +382,13 @@ class Faults:
         node = self._cluster.nodes[name]
         self._cluster.bad_disks.tell(name, self._cluster.bad_disks.FAILING)
         until = asyncio.get_running_loop().time() + NOTICE_S
-        while node._process.poll() is None:
+        while (code := node.death()) is None:
             if asyncio.get_running_loop().time() > until:
                 raise NoProgress(f"{name} goes on although its disk fails")
             await self._load.run(0.05)
         node.state = STOPPED
-        if node._process.returncode != EXIT_FATAL:
-            raise NodeDied(f"{name}: exit code {node._process.returncode} upon a failed sync")
+        if code != EXIT_FATAL:
+            raise NodeDied(f"{name}: exit code {code} upon a failed sync")
         await self._live(0.2, 2)
         self._cluster.bad_disks.tell(name, self._cluster.bad_disks.OK)
         self._cluster.restart(name)

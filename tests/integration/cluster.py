@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import ClassVar, Self
 
-from coordsvc.cli.localcluster import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan
 from coordsvc.testing.ports import free_ports
 
 READY_S = 20.0

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from queue import Empty, Queue
 
+from coordsvc.cli.heir import Heir
 from tests.integration.cluster import Cluster
 
 ROOT = Path(__file__).parents[2]
@@ -61,6 +62,8 @@ class Program:
             text=True,
             process_group=0,
         )
+        self._heir = Heir()
+        self._heir.leave(-self._process.pid)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -94,6 +97,7 @@ class Program:
         self.send(number)
         self.send(signal.SIGCONT)
         code = self._process.wait(10)
+        self._heir.dismiss()
         self._reader.join(10)
         assert self._process.stdout is not None
         self._process.stdout.close()

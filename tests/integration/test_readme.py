@@ -17,7 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from coordsvc.cli.localcluster import NodePlan, plan
+from coordsvc.cli.localcluster import plan
+from coordsvc.cli.localnode import NodePlan
 from coordsvc.testing.ports import free_block
 from tests.integration.programs import BIN, ROOT, Program
 

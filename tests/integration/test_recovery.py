@@ -13,7 +13,7 @@ import time
 import pytest
 
 from coordsvc.cli.force import PHRASE
-from coordsvc.cli.localcluster import STOPPED, LocalNode, NodePlan
+from coordsvc.cli.localnode import STOPPED, LocalNode, NodePlan
 from coordsvc_client import connect
 from tests.integration.cluster import Cluster, member_text
 

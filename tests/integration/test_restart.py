@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from coordsvc.cli.localcluster import STOPPED
+from coordsvc.cli.localnode import STOPPED
 from coordsvc_client import connect
 from tests.chaos.load import Load, equal_nodes, status
 from tests.integration.cluster import Cluster

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from coordsvc.cli.localcluster import STOPPED
+from coordsvc.cli.localnode import STOPPED
 from coordsvc.testing.ports import free_ports
 from tests.integration.cluster import Cluster
 

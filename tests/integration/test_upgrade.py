@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from coordsvc.cli.localcluster import STOPPED
+from coordsvc.cli.localnode import STOPPED
 from coordsvc.state import versions
 from coordsvc_client import connect
 from tests.integration.cluster import Cluster

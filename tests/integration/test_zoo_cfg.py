@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coordsvc.cli.localcluster import LocalNode, NodePlan
+from coordsvc.cli.localnode import LocalNode, NodePlan
 from coordsvc.testing.ports import free_block
 from coordsvc_client.blocking import Connection
 from coordsvc_client.wire import ops

@@ -17,7 +17,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final
 
-from coordsvc.cli.localcluster import HOST, RUNNING, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, RUNNING, LocalNode, NodePlan
 from coordsvc.protocols.zookeeper.operators.facts import VERSION
 from tests import certificates
 from tests.integration.cluster import Cluster

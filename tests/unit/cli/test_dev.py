@@ -8,7 +8,8 @@ from click.testing import CliRunner
 from coordsvc.cli import dev as module
 from coordsvc.cli import localcluster, localready
 from coordsvc.cli.ctl import cli as ctl
-from coordsvc.cli.localcluster import DevError, LocalCluster, LocalNode, plan
+from coordsvc.cli.localcluster import DevError, LocalCluster, plan
+from coordsvc.cli.localnode import LocalNode
 from coordsvc.cli.main import cli
 
 

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from coordsvc.cli import localcluster
-from coordsvc.cli.localcluster import DevError, LocalCluster, LocalNode, ask, plan
+from coordsvc.cli.localcluster import DevError, LocalCluster, ask, plan
+from coordsvc.cli.localnode import LocalNode
 from coordsvc.testing.ports import free_block
 
 NODE = "import signal, time\ntime.sleep(60)\n"
@@ -34,7 +35,7 @@ def cluster(tmp_path, plans, monkeypatch):
         assert command[:5] == [sys.executable, "-P", "-m", "coordsvc", "serve"]
         return real(["sleep", "60"], **options)
 
-    monkeypatch.setattr(localcluster.subprocess, "Popen", sleeper)
+    monkeypatch.setattr(subprocess, "Popen", sleeper)
     made = LocalCluster(tmp_path, plans, ["--log-level", "info"])
     yield made
     made.kill()

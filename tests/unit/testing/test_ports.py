@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from coordsvc.cli.localcluster import NodePlan, take_ports
+from coordsvc.cli.localcluster import take_ports
+from coordsvc.cli.localnode import NodePlan
 from coordsvc.testing.ports import BEYOND, FIRST, HOST, free_block, free_ports
 
 
