@@ -9,8 +9,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, TypeVar
 
+from coordsvc.base.vocabulary import FrameError, FrameSplitter
 from coordsvc.protocols.zookeeper import numbers
-from coordsvc.protocols.zookeeper.jute import FrameLengthError, FrameSplitter, JuteError, Reader
+from coordsvc.protocols.zookeeper.jute import JuteError, Reader
 from coordsvc.protocols.zookeeper.jute import pack_frame as framed
 from coordsvc.protocols.zookeeper.records import (
     ConnectRequest,
@@ -125,7 +126,7 @@ class ZkClient:
                 host, port = self._servers[0]
                 try:
                     return do((host, port))
-                except (OSError, ZkGone, JuteError, FrameLengthError) as error:
+                except (OSError, ZkGone, JuteError, FrameError) as error:
                     why = f"{host}:{port}: {error}"
                     self.close()
                     self._servers.rotate(-1)
@@ -296,7 +297,7 @@ class ZkClient:
                 if not data:
                     raise ZkGone("the server has closed the connection")
                 self._bodies.extend(self._splitter.split(data))
-            except (OSError, FrameLengthError) as error:
+            except (OSError, FrameError) as error:
                 raise ZkGone(str(error)) from error
         self._heard_at = time.monotonic()
         return self._bodies.popleft()

@@ -12,14 +12,14 @@ from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis, Serial, SessionId
-from coordsvc.base.vocabulary import codes, ops
+from coordsvc.base.vocabulary import FrameError, FrameSplitter, codes, ops
 from coordsvc.protocols.zookeeper import jute, numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, failure, reply
 from coordsvc.protocols.zookeeper.connection import ATTACHING, CLOSED, CONNECTING, OPEN, Connection
 from coordsvc.protocols.zookeeper.crowding import waits_for_room
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall, error_of
 from coordsvc.protocols.zookeeper.identification import Identification
-from coordsvc.protocols.zookeeper.jute import HEADER, FrameSplitter, JuteError, Reader
+from coordsvc.protocols.zookeeper.jute import HEADER, JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.line import ALONE, IN_LINE
 from coordsvc.protocols.zookeeper.reconfiguring import begin
@@ -84,7 +84,7 @@ class ZooKeeperConversation(Connection):
             return
         try:
             frames = self._splitter.split(data)
-        except jute.FrameLengthError:
+        except FrameError:
             self._close()
             return
         self._heard_at = now

@@ -35,10 +35,6 @@ class JuteError(Exception):
     """The bytes are not the record that was expected."""
 
 
-class FrameLengthError(Exception):
-    """A frame announces a length that nobody takes. The connection cannot go on."""
-
-
 def count_of(sent: int) -> int:
     """Return the count that a client means by one that has wrapped around; -1 stays: any."""
     return sent if sent >= -1 else sent & COUNT_MASK
@@ -142,55 +138,3 @@ def pack_vector(items: list[bytes] | None) -> bytes:
 def pack_frame(body: bytes) -> bytes:
     """Return `body` with its length in front."""
     return INT.pack(len(body)) + body
-
-
-class FrameSplitter:
-    """Cuts a stream of bytes into frame bodies. Keeps at most one unfinished frame.
-
-    A frame may be of up to `frame_bytes_max` bytes, and never of none.
-    """
-
-    __slots__ = ("_kept", "_missing", "frame_bytes_max")
-
-    def __init__(self, frame_bytes_max: int = FRAME_BYTES_MAX) -> None:
-        self.frame_bytes_max = frame_bytes_max
-        self._kept = bytearray()
-        self._missing = 0  # until the kept frame is whole, or at least its length
-
-    @property
-    def missing_bytes(self) -> int:
-        """How many are to come of the unfinished frame, or of its length; 0 without one."""
-        return max(self._missing, 0)
-
-    def split(self, data: bytes) -> list[bytes]:
-        """Take the next bytes; return the bodies of the frames that are now complete.
-
-        Raises:
-            FrameLengthError: a length that is negative, zero or too large.
-
-        """
-        if self._kept:
-            self._kept += data
-            self._missing -= len(data)
-            if self._missing > 0:
-                return []  # to look at the whole again for each piece would be quadratic
-            data = bytes(self._kept)
-            self._kept = bytearray()
-        bodies: list[bytes] = []
-        at, end = 0, len(data)
-        while end - at >= 4:
-            size = int.from_bytes(data[at : at + 4], "big")
-            if not 0 < size <= self.frame_bytes_max:
-                raise FrameLengthError(f"a frame of {size} bytes")
-            stop = at + 4 + size
-            if stop > end:
-                self._keep(data[at:], missing=stop - end)
-                return bodies
-            bodies.append(data[at + 4 : stop])
-            at = stop
-        if at < end:
-            self._keep(data[at:], missing=at + 4 - end)
-        return bodies
-
-    def _keep(self, begun: bytes, *, missing: int) -> None:
-        self._kept, self._missing = bytearray(begun), missing

@@ -6,8 +6,9 @@ import contextlib
 import socket
 import threading
 
+from coordsvc.base.vocabulary import FrameSplitter
 from coordsvc.protocols.zookeeper import numbers as n
-from coordsvc.protocols.zookeeper.jute import REPLY, FrameSplitter, Reader, pack_frame
+from coordsvc.protocols.zookeeper.jute import REPLY, Reader, pack_frame
 from coordsvc.protocols.zookeeper.records import (
     ConnectResponse,
     WatcherEvent,

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coordsvc.base.vocabulary import FrameError, FrameSplitter
 from coordsvc.protocols.zookeeper import jute
-from coordsvc.protocols.zookeeper.jute import FrameLengthError, FrameSplitter, JuteError, Reader
-from tests.dripping import BODY, drip
+from coordsvc.protocols.zookeeper.jute import JuteError, Reader
 
 READERS = [
     Reader.read_int,
@@ -82,23 +82,19 @@ def test_absurd_lengths_are_refused(size):
 def test_frames_come_out_however_they_were_cut(bodies, cuts):
     stream = b"".join(map(jute.pack_frame, bodies))
     places = sorted({min(cut, len(stream)) for cut in cuts} | {0, len(stream)})
-    splitter = FrameSplitter()
+    splitter = FrameSplitter(jute.FRAME_BYTES_MAX)
     found = []
     for start, stop in itertools.pairwise(places):
         found += splitter.split(stream[start:stop])
     assert found == bodies
 
 
-def test_a_frame_that_drips_in_is_not_copied_again_for_each_piece():
-    assert drip(FrameSplitter().split, jute.pack_frame(BODY)) == [BODY]
-
-
 @pytest.mark.parametrize("size", [0, -1, jute.FRAME_BYTES_MAX + 1, 2**31 - 1])
 def test_a_frame_of_no_or_too_many_bytes_ends_it(size):
-    with pytest.raises(FrameLengthError):
-        FrameSplitter().split(jute.INT.pack(size))
+    with pytest.raises(FrameError):
+        FrameSplitter(jute.FRAME_BYTES_MAX).split(jute.INT.pack(size))
 
 
 def test_the_largest_frame_passes():
     body = bytes(jute.FRAME_BYTES_MAX)
-    assert FrameSplitter().split(jute.pack_frame(body)) == [body]
+    assert FrameSplitter(jute.FRAME_BYTES_MAX).split(jute.pack_frame(body)) == [body]
