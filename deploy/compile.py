@@ -126,6 +126,13 @@ def compiler() -> str:
     return str(os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc").split()[0]
 
 
+def is_gcc() -> bool:
+    """Tell whether that is GCC, under whatever name."""
+    command = [compiler(), "-dM", "-E", "-x", "c", "/dev/null"]
+    macros = subprocess.run(command, check=True, capture_output=True, text=True).stdout
+    return "__GNUC__" in macros and "__clang__" not in macros
+
+
 def missing() -> str:
     """Return what of a C compiler is not on this machine, or the empty string."""
     if shutil.which(compiler()) is None:
@@ -134,10 +141,11 @@ def missing() -> str:
     return "" if header.exists() else f"Python's headers ({header})"
 
 
-def compile_rooms(root: Path, work: Path, more: Iterable[str] = ()) -> dict[Path, str]:
+def compile_rooms(root: Path, work: Path, *, to_test: bool = False) -> dict[Path, str]:
     """Compile the rooms of the tree `root`; return the modules made, and where they are imported.
 
-    `more` are modules that are no rooms, as paths below `root`.
+    What is compiled `to_test` and to measure has the GENERATOR too, and is refused if GCC could not
+    learn what is hot: it would pass for what users get.
 
     All that comes into being is below `work`. It is done by another process, because mypyc takes
     its paths and settings from the working directory, and ends the process when it finds an error.
@@ -149,15 +157,15 @@ def compile_rooms(root: Path, work: Path, more: Iterable[str] = ()) -> dict[Path
     what = missing()
     if what:
         sys.exit(MISSING.format(what=what, variable=VARIABLE))
-    command = [sys.executable, __file__, "--rooms", str(work), *more]
+    command = [sys.executable, __file__, "--rooms", str(work), *(["--to-test"] if to_test else [])]
     done = subprocess.run(command, cwd=root, check=False, stdout=sys.stderr.fileno())
     if done.returncode:
         sys.exit(f"the rooms of {root} could not be compiled")
     return made_in(work)
 
 
-def run_mypyc(work: Path, more: Iterable[str]) -> None:
-    """Compile the rooms of the tree in the working directory into `work`/lib, and `more` modules.
+def run_mypyc(work: Path, *, to_test: bool) -> None:
+    """Compile the rooms of the tree in the working directory into `work`/lib; see `compile_rooms`.
 
     Twice where the compiler is GCC: the first modules are put to work, and count.
     """
@@ -165,7 +173,7 @@ def run_mypyc(work: Path, more: Iterable[str]) -> None:
 
     root = Path.cwd()
     extensions = mypycify(
-        [f"--cache-dir={work / 'mypy'}", *rooms(root), *more],
+        [f"--cache-dir={work / 'mypy'}", *rooms(root), *(GENERATOR if to_test else ())],
         opt_level="2",
         debug_level="0",
         multi_file=True,
@@ -183,6 +191,8 @@ def run_mypyc(work: Path, more: Iterable[str]) -> None:
         learn(root, work)
         build([everything], work, common, LEARNED)
     except (OSError, subprocess.SubprocessError, SystemExit) as error:
+        if to_test and is_gcc():
+            sys.exit(f"GCC could not learn what is hot: {error}")
         print(f"compiling without knowing what is hot: {error}", file=sys.stderr, flush=True)
         build([everything], work, common, ())
 
@@ -365,10 +375,10 @@ def make_copy(root: Path) -> Path:
     if stamp.exists() and stamp.read_text() == wanted:
         return copied
     stamp.unlink(missing_ok=True)
-    print("compiling: this takes two to eight minutes on two cores", file=sys.stderr, flush=True)
+    print("compiling: this takes two to ten minutes on two cores", file=sys.stderr, flush=True)
     for old in (*copied.rglob("*" + SUFFIX), *work.glob("lib/**/*" + SUFFIX)):
         old.unlink()
-    put_beside_sources(compile_rooms(copied, work, GENERATOR), copied)
+    put_beside_sources(compile_rooms(copied, work, to_test=True), copied)
     command = [sys.executable, "-c", IS_COMPILED]
     subprocess.run(command, cwd=copied, env=environment_of(copied), check=True)
     stamp.write_text(wanted)
@@ -378,7 +388,7 @@ def make_copy(root: Path) -> Path:
 def main(arguments: list[str]) -> None:
     """Do what the command line says: `--rooms WORK` for this file's own use, else a copy."""
     if arguments[:1] == ["--rooms"]:
-        run_mypyc(Path(arguments[1]), arguments[2:])
+        run_mypyc(Path(arguments[1]), to_test="--to-test" in arguments)
     else:
         print(make_copy(Path(__file__).resolve().parents[1]))
 

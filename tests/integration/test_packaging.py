@@ -6,6 +6,7 @@ import email
 import faulthandler
 import os
 import re
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -17,7 +18,7 @@ from pathlib import Path
 import pytest
 
 import coordsvc
-from deploy.compile import SUFFIX, compiler, missing, rooms
+from deploy.compile import GENERATOR, SUFFIX, compiler, is_gcc, missing, rooms
 from tests.integration.programs import ROOT
 
 IMPORT_ALL = """
@@ -52,11 +53,12 @@ RUN_ALL = """
 import sys
 sys.path[:0] = sys.argv[1:]
 from coordsvc.base.compiled import is_compiled
-from coordsvc.raft import core
-from coordsvc.server import clients
+from coordsvc.raft import quorum
+from coordsvc.server import clients, counters
 from coordsvc_client import conversation
+from coordsvc_client.wire import framing
 assert is_compiled()
-for module in (core, clients, conversation):
+for module in (quorum, counters, framing):
     assert module.__file__.startswith(sys.argv[1]) and not module.__file__.endswith(".py")
 from click.testing import CliRunner
 from coordsvc.cli.main import cli
@@ -134,12 +136,6 @@ def test_a_wheel_runs_everywhere_unless_asked_otherwise(server, client):
     assert client.path.name.endswith("-py3-none-any.whl")
 
 
-def is_gcc() -> bool:
-    command = [compiler(), "-dM", "-E", "-x", "c", "/dev/null"]
-    macros = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-    return "__GNUC__" in macros and "__clang__" not in macros
-
-
 @pytest.fixture
 def hasty_compiler(tmp_path_factory, monkeypatch) -> None:
     """Have the C compiler not optimize, which is most of its time and no matter of packaging.
@@ -152,17 +148,42 @@ def hasty_compiler(tmp_path_factory, monkeypatch) -> None:
     monkeypatch.setenv("CC", str(script))
 
 
-@pytest.mark.slow
+FEW = [
+    "coordsvc/base/paths.py",
+    "coordsvc/raft/quorum.py",
+    "coordsvc/server/counters.py",
+    "client/coordsvc_client/wire/framing.py",
+]
+needs_a_compiler = pytest.mark.skipif(
+    bool(missing()), reason="compiling needs a C compiler and Python's headers"
+)
+
+
+def tree_that_compiles(modules: list[str], folder: Path) -> Path:
+    """Make `folder` a copy of the tree in which these are all the rooms."""
+    shutil.copytree(ROOT, folder, ignore=shutil.ignore_patterns(".*", "build", "__pycache__"))
+    script = folder / "deploy" / "compile.py"
+    script.write_text(script.read_text().replace("\nLEFT: ", f"\nROOMS = {modules}\nLEFT: "))
+    return folder
+
+
+@pytest.mark.parametrize(
+    "modules",
+    [
+        pytest.param(FEW, id="few", marks=pytest.mark.slow),
+        pytest.param(rooms(ROOT), id="all", marks=pytest.mark.suites),
+    ],
+)
 @pytest.mark.timeout(1500)
 @pytest.mark.usefixtures("hasty_compiler")
-@pytest.mark.skipif(bool(missing()), reason="compiling needs a C compiler and Python's headers")
-def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, tmp_path):
+@needs_a_compiler
+def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, tmp_path, modules):
     faulthandler.cancel_dump_traceback_later()  # compiling takes longer than tests otherwise may
-    compiled = build(ROOT, "1")
+    compiled = build(tree_that_compiles(modules, tmp_path / "tree"), "1")
     assert ("without knowing what is hot" in compiled.said) != is_gcc(), compiled.said
     assert not compiled.path.name.endswith("-any.whl")
     assert server.below("coordsvc").keys() < compiled.below("coordsvc").keys()
-    below = {name.removeprefix("client/").removesuffix(".py") for name in rooms(ROOT)}
+    below = {name.removeprefix("client/").removesuffix(".py") for name in modules}
     made = {name.partition(".")[0] for name in compiled.files if name.endswith(SUFFIX)}
     assert made == below | {"coordsvc__mypyc"}
     with zipfile.ZipFile(compiled.path) as archive:
@@ -171,6 +192,21 @@ def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, 
     command.append(sysconfig.get_path("platlib"))
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("hasty_compiler")
+@needs_a_compiler
+@pytest.mark.parametrize("to_test", [False, True])
+def test_where_no_cluster_runs_users_get_their_modules_but_nothing_is_measured(tmp_path, to_test):
+    tree = tree_that_compiles(FEW[:1], tmp_path / "tree")
+    (tree / "deploy" / "typical_load.py").write_text("raise SystemExit(1)")
+    for name in GENERATOR:
+        (tree / name).write_text("")
+    command = [sys.executable, "deploy/compile.py", "--rooms", tmp_path, *["--to-test"] * to_test]
+    done = subprocess.run(command, cwd=tree, capture_output=True, text=True, check=False)
+    assert "what is hot" in done.stderr
+    assert done.returncode == (to_test and is_gcc())
 
 
 def test_there_is_one_version(server, client):
