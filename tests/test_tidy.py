@@ -34,37 +34,36 @@ def is_pure(file):
     return parts[1] in PURE
 
 
-every_source = pytest.mark.parametrize("file", SOURCES, ids=name_of)
-every_pure_source = pytest.mark.parametrize("file", list(filter(is_pure, SOURCES)), ids=name_of)
+def offences(files, rule):
+    """Return what `rule` finds in the text of each file, by the names of those where it does."""
+    assert files
+    return {name_of(file): found for file in files if (found := rule(file.read_text()))}
 
 
-@every_source
-def test_a_module_says_what_it_is_for(file):
-    assert ast.get_docstring(ast.parse(file.read_text())), "no docstring"
+def test_a_module_says_what_it_is_for():
+    assert offences(SOURCES, lambda text: not ast.get_docstring(ast.parse(text))) == {}
 
 
-@pytest.mark.parametrize("file", [*SOURCES, *TESTS], ids=name_of)
-def test_a_module_has_one_subject_and_so_is_short(file):
-    lines = file.read_text().count("\n")
-    assert lines <= LINES_MAX, f"{lines} lines"
+def test_a_module_has_one_subject_and_so_is_short():
+    assert offences([*SOURCES, *TESTS], lambda text: text.count("\n") > LINES_MAX) == {}
 
 
-@every_source
-def test_functions_are_short(file):
-    long = {
+def long_functions(text):
+    return {
         node.name: node.end_lineno - node.lineno + 1
-        for node in ast.walk(ast.parse(file.read_text()))
+        for node in ast.walk(ast.parse(text))
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         and node.end_lineno - node.lineno + 1 > FUNCTION_LINES_MAX
     }
-    assert not long
 
 
-@pytest.mark.parametrize("file", [*SOURCES, *TESTS], ids=name_of)
-def test_nothing_is_left_for_later_and_no_workplace_is_named(file):
-    text = file.read_text()
-    assert not LATER.search(text)
-    assert not WORKPLACE.search(text)
+def test_functions_are_short():
+    assert offences(SOURCES, long_functions) == {}
+
+
+def test_nothing_is_left_for_later_and_no_workplace_is_named():
+    assert offences([*SOURCES, *TESTS], LATER.findall) == {}
+    assert offences([*SOURCES, *TESTS], WORKPLACE.findall) == {}
 
 
 def is_set(node):
@@ -91,9 +90,9 @@ def impurities(tree):
                 pass
 
 
-@every_pure_source
-def test_a_pure_room_does_nothing_outside_itself(file):
-    assert list(impurities(ast.parse(file.read_text()))) == []
+def test_a_pure_room_does_nothing_outside_itself():
+    pure = list(filter(is_pure, SOURCES))
+    assert offences(pure, lambda text: list(impurities(ast.parse(text)))) == {}
 
 
 @pytest.mark.parametrize(
@@ -120,9 +119,9 @@ def expected_tests_of(file):
     return ROOT / "tests" / "unit" / Path(*parts[:-1]) / f"test_{parts[-1]}.py"
 
 
-@pytest.mark.parametrize("file", [f for f in SOURCES if not f.stem.startswith("__")], ids=name_of)
-def test_every_module_has_its_own_tests(file):
-    assert expected_tests_of(file).exists(), name_of(expected_tests_of(file))
+def test_every_module_has_its_own_tests():
+    expected = [expected_tests_of(file) for file in SOURCES if not file.stem.startswith("__")]
+    assert [name_of(file) for file in expected if not file.exists()] == []
 
 
 def test_there_are_no_packages_among_the_tests():
