@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 
+import pytest
 from hypothesis import find, settings
 from hypothesis import strategies as st
 
@@ -20,6 +21,11 @@ for variable in [name for name in os.environ if name.startswith("COORDSVC_")]:
 # that they start: none could be interrupted.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Leave the unit tests to the end: they are short, so no core waits long for the last."""
+    items.sort(key=lambda item: item.nodeid.startswith("tests/unit/"))
 
 
 def pytest_collection_finish() -> None:
