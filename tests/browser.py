@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import shutil
-import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import aiohttp
+
+from coordsvc.cli.heir import Heir
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome")
 ALONE = (
@@ -69,8 +69,9 @@ async def opened(address: str, profile: Path) -> AsyncIterator[Tab]:
     """Start a browser at `address`, which keeps its files in `profile`; kill it afterwards."""
     assert BROWSER is not None
     command = (BROWSER, *ALONE, "--remote-debugging-port=0", f"--user-data-dir={profile}", address)
+    heir = Heir()
     process = await asyncio.create_subprocess_exec(
-        *command, stderr=asyncio.subprocess.DEVNULL, process_group=0
+        *command, stderr=asyncio.subprocess.DEVNULL, process_group=heir.new_group()
     )
     try:
         async with aiohttp.ClientSession() as http:
@@ -80,7 +81,7 @@ async def opened(address: str, profile: Path) -> AsyncIterator[Tab]:
             async with http.ws_connect(steered_at) as socket:
                 yield Tab(socket)
     finally:
-        os.killpg(process.pid, signal.SIGKILL)
+        heir.end_group()
         await process.wait()
         with suppress(FileNotFoundError):  # the one thing that it keeps outside of its profile
             shutil.rmtree((profile / "SingletonSocket").readlink().parent)

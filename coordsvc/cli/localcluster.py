@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, TypedDict, cast
 
-from coordsvc.cli.localnode import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan, members_text
 
 STOP_S: Final = 5.0
 """How long a node may take to stop before it is killed."""
@@ -115,11 +115,9 @@ class LocalCluster:
 
     def __init__(self, folder: Path, plans: tuple[NodePlan, ...], extra: list[str]) -> None:
         self.folder = folder
-        members = ",".join(
-            f"{p.name}={HOST}:{p.peer_port}/{p.client_port}/{p.http_port}" for p in plans
-        )
+        members = members_text(plans)
         common = ["--cluster", "dev", "--members", members, "--log-format", "json", *extra]
-        self.nodes = [LocalNode(p, [*_own_arguments(p), *common]) for p in plans]
+        self.nodes = [LocalNode(p, [*p.arguments, *common]) for p in plans]
         self.control = -1
         self._held = contextlib.ExitStack()
 
@@ -252,16 +250,6 @@ class LocalCluster:
         """End every node at once."""
         self._end(self.nodes, by=signal.SIGKILL)
         self.stop()
-
-
-def _own_arguments(node: NodePlan) -> list[str]:
-    return [
-        *("--node", node.name),
-        *("--data-dir", str(node.folder)),
-        *("--client-address", node.client_address),
-        *("--peer-address", f"{HOST}:{node.peer_port}"),
-        *("--http-address", node.http_address),
-    ]
 
 
 def _open_pipe(folder: Path) -> int:

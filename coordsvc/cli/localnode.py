@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -27,6 +28,7 @@ class NodePlan:
     client_port: int
     peer_port: int
     http_port: int
+    host: str = HOST
 
     @property
     def log_path(self) -> Path:
@@ -36,12 +38,38 @@ class NodePlan:
     @property
     def client_address(self) -> str:
         """Return where clients reach it."""
-        return f"{HOST}:{self.client_port}"
+        return f"{self.host}:{self.client_port}"
 
     @property
     def http_address(self) -> str:
         """Return where its HTTP is reached."""
-        return f"{HOST}:{self.http_port}"
+        return f"{self.host}:{self.http_port}"
+
+    @property
+    def peer_address(self) -> str:
+        """Return where the other nodes reach it."""
+        return f"{self.host}:{self.peer_port}"
+
+    @property
+    def as_member(self) -> str:
+        """Return it in the syntax of the option `members`."""
+        return f"{self.name}={self.peer_address}/{self.client_port}/{self.http_port}"
+
+    @property
+    def arguments(self) -> list[str]:
+        """Return the options of `coordsvc serve` that say all this."""
+        return [
+            *("--node", self.name),
+            *("--data-dir", str(self.folder)),
+            *("--client-address", self.client_address),
+            *("--peer-address", self.peer_address),
+            *("--http-address", self.http_address),
+        ]
+
+
+def members_text(plans: Iterable[NodePlan]) -> str:
+    """Return the option `members` of a cluster of these."""
+    return ",".join(plan.as_member for plan in plans)
 
 
 class LocalNode:
@@ -76,10 +104,9 @@ class LocalNode:
                 stdout=log,
                 stderr=log,
                 env=environment | variables,
-                process_group=0,
+                process_group=self._heir.new_group(),
             )
         self.state = RUNNING
-        self._heir.leave(self._process.pid)
 
     def send(self, number: signal.Signals) -> None:
         """Send a signal if the process is there."""
@@ -88,14 +115,13 @@ class LocalNode:
 
     def wait(self, until: float) -> None:
         """Wait for the end of the process, at `until` (monotonic) by force."""
-        if self._process is None:
-            return
-        try:
-            self._process.wait(max(0.0, until - time.monotonic()))
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.wait()
-        self._heir.dismiss()
+        if self._process is not None:
+            try:
+                self._process.wait(max(0.0, until - time.monotonic()))
+            except subprocess.TimeoutExpired:
+                self._process.kill()
+                self._process.wait()
+        self._heir.end_group()
 
     def death(self) -> int | None:
         """Return the exit code if it has just been found dead without being asked to end."""
@@ -104,7 +130,7 @@ class LocalNode:
         code = self._process.poll()
         if code is not None:
             self.state = DEAD
-            self._heir.dismiss()
+            self._heir.end_group()
         return code
 
     def last_words(self) -> str:

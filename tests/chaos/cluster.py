@@ -5,40 +5,18 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
 from typing import ClassVar, Self
 
-from coordsvc.cli.localnode import HOST, LocalNode, NodePlan
+from coordsvc.cli.localnode import HOST, LocalNode, NodePlan, members_text
 from coordsvc.testing.ports import free_ports
 from tests.chaos.machinery import BadDisks, Clocks, MissingError, Network, SmallDisks
 from tests.integration.cluster import Cluster
 
 OPTIONS = ("--snapshot-every-entries", "2000", "--log-entries-kept", "500")
 TOKEN = "a token of the run, for the admin pages"
-
-
-@dataclass(frozen=True, slots=True)
-class PlacedPlan(NodePlan):
-    """A plan of a node that may be at an address of its own."""
-
-    host: str = HOST
-
-    @property
-    def client_address(self) -> str:
-        """Return where clients reach it."""
-        return f"{self.host}:{self.client_port}"
-
-    @property
-    def http_address(self) -> str:
-        """Return where its HTTP is reached."""
-        return f"{self.host}:{self.http_port}"
-
-    @property
-    def peer_address(self) -> str:
-        """Return where the other nodes reach it."""
-        return f"{self.host}:{self.peer_port}"
 
 
 class PlacedNode(LocalNode):
@@ -90,7 +68,7 @@ class ChaosCluster(Cluster):
         hosts = {} if self.network is None else self.network.addresses
         ports = iter(free_ports(3 * len(names)))
         self.plans = [
-            PlacedPlan(
+            NodePlan(
                 name,
                 self.folder / name,
                 next(ports),
@@ -100,9 +78,7 @@ class ChaosCluster(Cluster):
             )
             for name in names
         ]
-        members = ",".join(
-            f"{p.name}={p.peer_address}/{p.client_port}/{p.http_port}" for p in self.plans
-        )
+        members = members_text(self.plans)
         token = self.folder / "token"
         token.write_text(TOKEN)
         common = ["--members", members, "--cluster", "chaos", "--log-format", "json", *OPTIONS]
@@ -111,15 +87,10 @@ class ChaosCluster(Cluster):
             common.append("--insecure")
         self.nodes = {p.name: self._node(p, common) for p in self.plans}
 
-    def _node(self, plan: PlacedPlan, common: list[str]) -> LocalNode:
+    def _node(self, plan: NodePlan, common: list[str]) -> LocalNode:
         name = plan.name
-        arguments = [
-            *("--node", name, "--data-dir", str(self.data_of(name))),
-            *("--client-address", plan.client_address),
-            *("--peer-address", plan.peer_address),
-            *("--http-address", plan.http_address),
-            *common,
-        ]
+        # What it logs stays in the plan's folder, off a disk that may be full.
+        arguments = [*replace(plan, folder=self.data_of(name)).arguments, *common]
         prefix = [] if self.network is None else self.network.prefix(name)
         return PlacedNode(plan, arguments, prefix, self._variables_of(name))
 

@@ -11,15 +11,10 @@ from pathlib import Path
 from types import TracebackType
 from typing import ClassVar, Self
 
-from coordsvc.cli.localnode import HOST, PAUSED, RUNNING, STOPPED, LocalNode, NodePlan
+from coordsvc.cli.localnode import PAUSED, RUNNING, STOPPED, LocalNode, NodePlan, members_text
 from coordsvc.testing.ports import free_ports
 
 READY_S = 20.0
-
-
-def member_text(plan: NodePlan) -> str:
-    """Return a node in the syntax of the option `members`."""
-    return f"{plan.name}={HOST}:{plan.peer_port}/{plan.client_port}/{plan.http_port}"
 
 
 class Cluster:
@@ -39,30 +34,22 @@ class Cluster:
             NodePlan(f"n{i + 1}", folder / f"n{i + 1}", next(ports), next(ports), next(ports))
             for i in range(nodes)
         ]
-        members = ",".join(map(member_text, self.plans))
+        members = members_text(self.plans)
         self.nodes = {plan.name: self._node(plan, "--members", members) for plan in self.plans}
 
     def _node(self, plan: NodePlan, *options: str) -> LocalNode:
-        return LocalNode(
-            plan,
-            [
-                *("--node", plan.name, "--data-dir", str(plan.folder), "--cluster", self.name),
-                *("--client-address", plan.client_address),
-                *("--peer-address", f"{HOST}:{plan.peer_port}"),
-                *("--http-address", plan.http_address),
-                *("--log-format", "json", *options, *self.options),
-            ],
-        )
+        common = ["--cluster", self.name, "--log-format", "json"]
+        return LocalNode(plan, [*plan.arguments, *common, *options, *self.options])
 
     def join(self, name: str) -> str:
         """Start a node that waits to be added; return how to write it in `members add`."""
-        members = ",".join(map(member_text, self.plans))
+        members = members_text(self.plans)
         ports = iter(free_ports(3))
         plan = NodePlan(name, self.folder / name, next(ports), next(ports), next(ports))
         self.plans.append(plan)
         self.nodes[name] = self._node(plan, "--members", members, "--join")
         self.nodes[name].start()
-        return member_text(plan)
+        return plan.as_member
 
     def drop(self, name: str) -> None:
         """End a node that was removed, for good."""

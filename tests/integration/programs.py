@@ -52,6 +52,9 @@ class Program:
         self.lines: list[str] = []
         self._seen = 0
         self._queue: Queue[str] = Queue()
+        self._heir = Heir()
+        self._group = self._heir.new_group()
+        assert self._group, "a signal to group 0 would be one to us"
         self._process = subprocess.Popen(
             [str(part) for part in command],
             env=env,
@@ -60,10 +63,8 @@ class Program:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            process_group=0,
+            process_group=self._group,
         )
-        self._heir = Heir()
-        self._heir.leave(-self._process.pid)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -90,14 +91,14 @@ class Program:
     def send(self, number: signal.Signals) -> None:
         """Send a signal to the program and its children."""
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(self._process.pid, number)
+            os.killpg(self._group, number)
 
     def end(self, number: signal.Signals = signal.SIGKILL) -> int:
         """End it; return its exit code."""
         self.send(number)
         self.send(signal.SIGCONT)
         code = self._process.wait(10)
-        self._heir.dismiss()
+        self._heir.end_group()
         self._reader.join(10)
         assert self._process.stdout is not None
         self._process.stdout.close()

@@ -12,9 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from coordsvc.base.values import Value
+from coordsvc.cli.localnode import HOST, members_text
 from coordsvc_client.blocking import Connection
 from coordsvc_client.wire import ops
-from tests.integration.cluster import HOST, Cluster
+from tests.integration.cluster import Cluster
 
 pytestmark = pytest.mark.integration
 
@@ -86,9 +87,7 @@ def test_a_backup_starts_a_new_cluster(shared_cluster, tmp_path):
     anew = Cluster(tmp_path / "new")
     for plan in anew.plans:
         arguments = ["--data-dir", str(plan.folder), "--node", plan.name, "--cluster", "test"]
-        members = ",".join(
-            f"{p.name}={HOST}:{p.peer_port}/{p.client_port}/{p.http_port}" for p in anew.plans
-        )
+        members = members_text(anew.plans)
         subprocess.run(
             [sys.executable, "-m", "coordsvc", "restore", str(place), *arguments,
              "--members", members],

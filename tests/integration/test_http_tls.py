@@ -14,8 +14,9 @@ import time
 import pytest
 
 from coordsvc import healthcheck
+from coordsvc.cli.localnode import HOST
 from tests.certificates import authority, signed
-from tests.integration.cluster import HOST, Cluster
+from tests.integration.cluster import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -13,9 +13,9 @@ import time
 import pytest
 
 from coordsvc.cli.force import PHRASE
-from coordsvc.cli.localnode import STOPPED, LocalNode, NodePlan
+from coordsvc.cli.localnode import STOPPED, LocalNode, NodePlan, members_text
 from coordsvc_client import connect
-from tests.integration.cluster import Cluster, member_text
+from tests.integration.cluster import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 WAIT_S = 20.0
@@ -66,7 +66,7 @@ async def test_watchers_of_a_restored_cluster_read_anew_and_nothing_goes_back(tm
         assert (seen["cluster"], seen["voters"]) == ("test", ["n1", "n2", "n3"])
         await client.set("/cfg/a", b"after the backup: lost")
         second = await asyncio.wait_for(anext(told), WAIT_S)
-    members = ",".join(map(member_text, new.plans))
+    members = members_text(new.plans)
     for plan in new.plans:
         where = ("--data-dir", plan.folder, "--node", plan.name)
         coordsvc("restore", backup, *where, "--cluster", "second", "--members", members)
@@ -139,8 +139,8 @@ def refuse_the_old(old, plan: NodePlan):
     """Start a lost node that has come back, pointed at the new cluster: it is turned away."""
     lost = old.nodes["n3"]
     arguments = list(lost._arguments)
-    mine = member_text(lost.plan)
-    arguments[arguments.index("--members") + 1] = f"{member_text(plan)},{mine}"
+    mine = lost.plan.as_member
+    arguments[arguments.index("--members") + 1] = f"{plan.as_member},{mine}"
     node = LocalNode(lost.plan, arguments)
     node.start()
     until = time.monotonic() + WAIT_S

@@ -14,10 +14,11 @@ from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.states import KazooState
 from kazoo.security import make_acl
 
+from coordsvc.cli.localnode import HOST
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire.identity import digest_of
 from tests.certificates import authority, signed
-from tests.integration.cluster import HOST, Cluster
+from tests.integration.cluster import Cluster
 
 pytestmark = pytest.mark.integration
 

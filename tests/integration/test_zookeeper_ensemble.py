@@ -15,8 +15,9 @@ from kazoo.exceptions import (
     NotReadOnlyCallError,
 )
 
+from coordsvc.cli.localnode import HOST
 from coordsvc_client.wire.identity import digest_of
-from tests.integration.cluster import HOST, Cluster, member_text
+from tests.integration.cluster import Cluster
 
 pytestmark = pytest.mark.integration
 
@@ -118,7 +119,7 @@ def test_a_server_joins_and_leaves_by_reconfig_and_watchers_hear_of_it(ensemble,
             stranger.close()
     name = ensemble.join("n4")
     plan = next(plan for plan in ensemble.plans if plan.name == "n4")
-    assert member_text(plan) == name
+    assert plan.as_member == name
     events = []
     root.get("/zookeeper/config", watch=events.append)
     place = f"{HOST}:{plan.peer_port}:{plan.peer_port + 1000}"

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from coordsvc.cli.heir import Heir
 from coordsvc.testing.ports import HOST, free_ports
 from tests.zookeeper.operations import digest_of
 from tests.zookeeper.script import SUPER, Address
@@ -61,6 +62,7 @@ class Reference:
         self._peers = list(zip(ports[servers : 2 * servers], ports[2 * servers :], strict=True))
         self._folder = folder
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._heirs = {number: Heir() for number in range(1, servers + 1)}
 
     def _configuration(self, number: int) -> str:
         folder = self._folder / str(number)
@@ -105,7 +107,11 @@ class Reference:
         ]
         with (folder / "log").open("wb") as log:
             self._processes[number] = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                process_group=self._heirs[number].new_group(),
             )
 
     def start(self) -> None:
@@ -133,9 +139,9 @@ class Reference:
 
     def kill(self, address: Address) -> None:
         """End one server as a crash would."""
-        process = self._processes.pop(self.addresses.index(address) + 1)
-        process.kill()
-        process.wait()
+        number = self.addresses.index(address) + 1
+        self._heirs[number].end_group()
+        self._processes.pop(number).wait()
 
     def stop(self) -> None:
         """End every server."""

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -13,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from coordsvc.cli.heir import Heir
 from tests.zookeeper import test_go
 from tests.zookeeper.services import Ours
 
@@ -43,8 +42,9 @@ exec {python} -P -m coordsvc serve --zoo-cfg "$4" --zookeeper-words '*'
 def ran(*command, cwd, **environment):
     """Run the tests of a client; return what they said in the end.
 
-    Some of Go's leave their servers behind, which end with the session that all of them share.
+    Some of Go's leave their servers behind, which end with the group that all of them share.
     """
+    heir = Heir()
     with tempfile.TemporaryFile("w+") as output:
         process = subprocess.Popen(
             command,
@@ -53,13 +53,12 @@ def ran(*command, cwd, **environment):
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=subprocess.STDOUT,
-            start_new_session=True,
+            process_group=heir.new_group(),
         )
         try:
             code = process.wait()
         finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
+            heir.end_group()
         output.seek(0)
         told = output.read()
     assert code == 0, told[-10_000:]

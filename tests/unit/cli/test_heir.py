@@ -1,3 +1,5 @@
+import os
+import signal
 import subprocess
 import sys
 
@@ -8,49 +10,41 @@ from coordsvc.cli.heir import Heir
 PARENT = """
 import os, signal, subprocess, sys
 from coordsvc.cli.heir import Heir
-first = subprocess.Popen(["sleep", "60"], process_group=0)
 heir = Heir()
-if sys.argv[1] == "group":
-    second = subprocess.Popen(["sleep", "60"], process_group=first.pid)
-    heir.leave(-first.pid)
-else:
-    heir.leave(first.pid)
+group = heir.new_group()
+signal.signal(signal.SIGTERM, signal.SIG_IGN)
+signal.signal(signal.SIGHUP, signal.SIG_IGN)
+children = [subprocess.Popen(["sleep", "60"], process_group=group) for _ in range(2)]
+os.killpg(group, int(sys.argv[1]))
+if int(sys.argv[1]) == signal.SIGSTOP:
+    os.waitpid(group, os.WUNTRACED)
 os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
-@pytest.mark.parametrize("what", ["process", "group"])
-def test_what_was_left_to_it_ends_when_its_parent_is_killed(what):
-    command = [sys.executable, "-c", PARENT, what]
-    parent = subprocess.Popen(command, stdout=subprocess.PIPE)
+@pytest.mark.parametrize("sent_before", [0, signal.SIGTERM, signal.SIGSTOP])
+def test_its_group_ends_when_the_parent_is_killed(sent_before):
+    command = [sys.executable, "-c", PARENT, str(int(sent_before))]
+    parent = subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True)
     parent.communicate(timeout=20)  # until nobody has that output any more
-    assert parent.returncode == -9
+    assert parent.returncode == -signal.SIGKILL
 
 
-def test_what_is_left_to_it_no_longer_goes_on():
-    heir, shells = Heir(), []
-    others = [subprocess.Popen(["sleep", "60"]) for _ in range(2)]
-    for other in others:
-        heir.leave(other.pid)
-        shells.append(heir._shell)
-    heir.dismiss()
-    for other in others:
-        other.terminate()
-    assert [other.wait() for other in others] == [-15, -15]
-    assert [shell.returncode for shell in shells] == [-9, -9]
+def test_a_new_group_ends_the_one_before_even_if_the_shell_is_dead():
+    heir = Heir()
+    first = subprocess.Popen(["sleep", "60"], process_group=heir.new_group())
+    os.kill(os.getpgid(first.pid), signal.SIGKILL)
+    second = subprocess.Popen(["sleep", "60"], process_group=heir.new_group())
+    assert (first.wait(10), second.poll()) == (-signal.SIGKILL, None)
+    heir.end_group()
+    assert second.wait(10) == -signal.SIGKILL
 
 
-def test_without_it_all_goes_on(monkeypatch):
+def test_without_a_shell_a_process_leads_its_own_group(monkeypatch):
     def refuse(*_, **__):
         raise FileNotFoundError("/bin/sh")
 
+    monkeypatch.setattr(subprocess, "Popen", refuse)
     heir = Heir()
-    with subprocess.Popen(["sleep", "60"]) as other:
-        heir.leave(other.pid)
-        heir._shell.kill()
-        heir._shell.wait()
-        monkeypatch.setattr(subprocess, "Popen", refuse)
-        heir.leave(other.pid)
-        heir.dismiss()
-        other.terminate()
-    assert other.returncode == -15
+    assert heir.new_group() == 0
+    heir.end_group()

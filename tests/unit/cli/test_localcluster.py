@@ -87,7 +87,7 @@ def test_a_node_has_nothing_to_do_with_the_project_it_is_started_in(tmp_path, pl
 
 def test_ctrl_c_reaches_the_parent_only(cluster):
     cluster.start(fresh=False)
-    assert [os.getpgid(node.pid) for node in cluster.nodes] == [n.pid for n in cluster.nodes]
+    assert len({os.getpgrp(), *(os.getpgid(node.pid) for node in cluster.nodes)}) == 3
 
 
 def test_what_can_be_done_to_a_node(cluster, tmp_path):

@@ -13,13 +13,19 @@ import socket, sys
 socket.create_connection(("127.0.0.1", int(sys.argv[-1]))).recv(1)
 """
 PARENT = """
-import pathlib, sys
+import pathlib, subprocess, sys
 from coordsvc.cli.localnode import LocalNode, NodePlan
 node = LocalNode(NodePlan("n1", pathlib.Path("n1"), 1, 2, 3), sys.argv[1:])
 node.module = "waiting_node"
+start = subprocess.Popen
+def start_and_get_no_further(command, **how):
+    process = start(command, **how)
+    if node.module in command:
+        print(flush=True)
+        input()
+    return process
+subprocess.Popen = start_and_get_no_further
 node.start()
-print(flush=True)
-input()
 """
 
 
@@ -39,7 +45,7 @@ def test_a_node_ends_with_whoever_started_it(tmp_path, monkeypatch, number):
 
 
 @pytest.mark.parametrize("is_waited_for", [True, False])
-def test_the_number_of_a_node_that_has_ended_is_left_to_nobody(tmp_path, is_waited_for):
+def test_a_node_that_has_ended_leaves_no_shell_behind(tmp_path, is_waited_for):
     node = LocalNode(NodePlan("n1", tmp_path / "n1", 1, 2, 3), [])
     node.module = "no_such_module"
     node.start()
