@@ -7,8 +7,10 @@ clients, of which there can be any number, leave room for what the node needs it
 from __future__ import annotations
 
 import fcntl
+import os
 import resource
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 RESERVED: Final = 128
@@ -25,6 +27,15 @@ def raise_limit() -> None:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     with suppress(OSError, ValueError):  # some systems name a limit that they do not grant
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+
+def open_count() -> int:
+    """Return how many are open; -1 where the system does not tell."""
+    try:
+        folder = Path("/proc/self/fd")  # from Linux 6.2 on its size is their number
+        return folder.stat().st_size or len(os.listdir(folder))  # noqa: PTH208 - only how many
+    except OSError:
+        return -1
 
 
 def left_for_clients() -> int:

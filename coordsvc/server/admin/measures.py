@@ -5,13 +5,14 @@ from __future__ import annotations
 from typing import Final
 
 from aiohttp import web
-from prometheus_client import CollectorRegistry, ProcessCollector
+from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
 from coordsvc.server.admin.asking import malformed
 from coordsvc.server.metrics import ServerCollector
 from coordsvc.server.overview import Overview
 from coordsvc.server.overview.measures import PREFIXES, ZooKeeperCollector
+from coordsvc.server.process_metrics import ProcessMetrics
 from coordsvc.server.server import Server
 
 OWN_NAMES: Final = "coordsvc"
@@ -27,8 +28,9 @@ class Measures:
         for names, prefix in PREFIXES.items():
             registry = self._registries[names] = CollectorRegistry()
             registry.register(ZooKeeperCollector(overview, prefix))
+        process = ProcessMetrics()
         for registry in self._registries.values():
-            ProcessCollector(registry=registry)
+            registry.register(process)
 
     def routes(self) -> list[web.RouteDef]:
         """Return what this answers."""

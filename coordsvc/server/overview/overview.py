@@ -32,6 +32,7 @@ from coordsvc.protocols.zookeeper.operators.meter import Meter
 from coordsvc.protocols.zookeeper.operators.words import WORDS, answer
 from coordsvc.raft.progress import Flow
 from coordsvc.replica.members import MembersView
+from coordsvc.server.descriptors import open_count
 from coordsvc.server.driver import monotonic_ms, wall_ms
 from coordsvc.server.listening import BACKLOG
 from coordsvc.server.overview.datasize import DataSize
@@ -140,7 +141,7 @@ class Overview:
             "watch_count": self._replica.watches.total(),
             "ephemerals_count": sum(len(s.ephemerals) for s in machine.sessions.by_id.values()),
             "approximate_data_size": self.data_size.of(machine),
-            "open_file_descriptor_count": _open_files(),
+            "open_file_descriptor_count": open_count(),
             "max_file_descriptor_count": resource.getrlimit(resource.RLIMIT_NOFILE)[0],
             "uptime": server.uptime_ms,
             "global_sessions": len(machine.sessions.by_id),
@@ -272,11 +273,3 @@ def _user_name() -> str:
         return getpass.getuser()
     except (KeyError, OSError):  # a number without a name, as containers run under
         return str(os.getuid())
-
-
-def _open_files() -> int:
-    try:
-        folder = Path("/proc/self/fd")  # from Linux 6.2 on its size is their number
-        return folder.stat().st_size or len(os.listdir(folder))  # noqa: PTH208 - only how many
-    except OSError:
-        return -1
