@@ -328,6 +328,8 @@ class Conversation(Standing):
         self.farewell = Farewell(code, text)
         if not self.welcomed:
             self.requests.refused()
+        elif code == codes.OVERLOADED:
+            self.requests.shrink_window()
         if code in SESSION_ENDERS:
             self._session_end = code
 

@@ -22,6 +22,9 @@ WINDOW_BYTES: Final = 4 * 1024 * 1024
 a ping waits behind them: so what leaves together must be done well within a session's timeout."""
 LONG_BYTES: Final = WINDOW_BYTES // WINDOW
 """Shorter requests are not counted in that."""
+SHRINK: Final = 16
+"""Those bytes are divided by this when a server has no room; they grow by such a part of each long
+request that is over."""
 BACKLOG_MAX: Final = 100_000
 """Requests without an answer, sent or not; no more should be asked."""
 TIDY_SLACK: Final = 256
@@ -99,6 +102,7 @@ class RequestQueue:
         "_is_held",
         "_long",
         "_long_bytes",
+        "_long_bytes_max",
         "_next_sweep",
         "_oldest",
         "_round",
@@ -124,6 +128,7 @@ class RequestQueue:
         self._delayed: list[tuple[int, int, Request]] = []
         self._long: deque[tuple[Request, int]] = deque()  # sent, with their sizes; some are back
         self._long_bytes = 0
+        self._long_bytes_max = WINDOW_BYTES
         self._is_held = False
         self._oldest = 0  # no open mutation has a lower serial
         self._closed = 0  # how many were, at the last refusal
@@ -266,8 +271,17 @@ class RequestQueue:
     def _is_heavy(self) -> bool:
         """Tell whether the long requests on the wire fill the window."""
         while self._long and not self._long[0][0].in_flight:
-            self._long_bytes -= self._long.popleft()[1]
-        return self._long_bytes >= WINDOW_BYTES
+            size = self._long.popleft()[1]
+            self._long_bytes -= size
+            self._long_bytes_max = min(self._long_bytes_max + size // SHRINK, WINDOW_BYTES)
+        return self._long_bytes >= self._long_bytes_max
+
+    def shrink_window(self) -> None:
+        """Keep fewer long requests on the wire: a server has ended the connection for want of room.
+
+        Many clients that came back with a full window would keep it busy with what it throws away.
+        """
+        self._long_bytes_max = max(self._long_bytes_max // SHRINK, LONG_BYTES)
 
     def go_on(self, _code: int = 0, _revision: int = 0, _value: object = None) -> None:
         """Send what `requeue` has held back: the lease is seen to. Can hear a ping's answer."""

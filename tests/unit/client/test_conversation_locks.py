@@ -3,7 +3,7 @@
 import pytest
 
 from coordsvc_client.claims import ClaimState
-from coordsvc_client.requests import LONG_BYTES
+from coordsvc_client.requests import LONG_BYTES, SHRINK, WINDOW_BYTES
 from coordsvc_client.wire import codes, ops
 
 
@@ -148,6 +148,18 @@ def test_a_refused_acquire_tells_why(open_talk):
     open_talk.say([1, codes.LOCKED, 60, None])
     assert changes == [ClaimState.GONE]
     assert claim.code == codes.LOCKED
+
+
+@pytest.mark.parametrize(("code", "count"), [(codes.OVERLOADED, 1), (codes.STOPPING, 3)])
+def test_fewer_long_writes_leave_together_once_a_server_had_no_room(open_talk, code, count):
+    talk = open_talk
+    talk.say([ops.GOODBYE, code, "x"])
+    talk.conversation.end(10)
+    talk.conversation.begin(20)
+    for _ in range(3):
+        value = bytes(WINDOW_BYTES // SHRINK)
+        talk.conversation.requests.mutate(ops.SET, ("/a", value, -1, []), talk.done)
+    assert [frame[0] for frame in talk.sent(20)].count(ops.SET) == count
 
 
 def with_a_long_write_in_doubt(talk):

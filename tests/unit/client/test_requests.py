@@ -62,6 +62,19 @@ def test_nor_more_bytes_of_long_requests_but_for_a_ping():
     assert [request[1] for request in sent(requests)] == [9]
 
 
+def test_a_window_that_has_shrunk_takes_one_and_grows_slowly_to_what_it_was():
+    requests, value, counts = RequestQueue(), bytes(WINDOW_BYTES // 8), []
+    for _ in range(10):
+        requests.shrink_window()
+    for _ in range(200):
+        requests.mutate(ops.SET, ("/a", value, -1, []), record([]))
+    while on_the_wire := sent(requests):
+        counts.append(len(on_the_wire))
+        for _op, serial, *_ in on_the_wire:
+            requests.close(requests.open[serial])
+    assert (counts[:10], max(counts), sum(counts)) == ([1] * 10, 8, 200)
+
+
 def crowded(count):
     """Return a queue and its reads: the first is answered, the last on the wire, others refused."""
     requests = RequestQueue()
