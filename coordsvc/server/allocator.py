@@ -1,9 +1,9 @@
 """Memory that was freed goes back to the system.
 
-glibc raises its threshold for memory of its own (mmap) with the largest block that was ever freed,
-up to 32 MiB. After that large values come from the heap, where one small block that lives on keeps
-all below it: a node that had held 120 MB of values for a moment kept them resident for ever. So the
-threshold is fixed; and what lies below it leaves holes, which are given back when a burst is over.
+Values come from glibc's heap, where one small block that lives on keeps all below it: a node that
+had held 120 MB of them for a moment kept that resident for ever. So the holes are given back when a
+burst is over. And the size from which a block is mapped by itself is fixed: glibc would raise it
+with the largest that was ever freed, up to 32 MiB.
 See mallopt(3) and malloc_trim(3).
 """
 
@@ -16,16 +16,18 @@ from typing import Final
 
 from coordsvc.base.ids import Index
 
-MMAP_THRESHOLD_BYTES: Final = 128 * 1024
-"""Blocks from here on are mapped by themselves, and unmapped when freed: also the pieces in which
-large values are read from sockets, up to 256,000 bytes each."""
+MMAP_THRESHOLD_BYTES: Final = 4 * 1024 * 1024
+"""Blocks from here on are mapped by themselves, and unmapped when freed. Frames and batches lie
+below it: to fault in the pages of each copy anew doubled the CPU of large writes."""
 _M_MMAP_THRESHOLD: Final = -3
 
 LOOK_S: Final = 5.0
 QUIET_ENTRIES: Final = 500
 """Who applied no more since the last look can bear a pause: 0.1 ms for each MiB given back."""
 BURST_ENTRIES: Final = 100
-"""After fewer there are no holes worth it."""
+"""After fewer there are seldom holes worth it."""
+LOOKS_MAX: Final = 12
+"""No hole outlasts more: a node may never be quiet, and reads or one delete leave holes too."""
 
 
 def give_back_what_is_freed() -> bool:
@@ -44,7 +46,7 @@ def trimmer() -> Callable[[int], object] | None:
 
 
 class HoleWatch:
-    """Gives the holes of the heap back when a burst of changes is over."""
+    """Gives the holes of the heap back when a burst of changes is over, or once a minute."""
 
     def __init__(self, applied: Callable[[], Index], trim: Callable[[int], object] | None) -> None:
         """Prepare; `applied` tells the index of the last applied entry."""
@@ -52,6 +54,7 @@ class HoleWatch:
         self._trim = trim
         self._seen: Index = applied()
         self._trimmed: Index = self._seen
+        self._looks = 0  # since then
         self._timer: asyncio.TimerHandle | None = None
         self._trimming: asyncio.Future[object] | None = None
 
@@ -66,13 +69,15 @@ class HoleWatch:
             self._timer.cancel()
 
     def look(self) -> bool:
-        """Look once; tell whether there was a burst and it is over."""
+        """Look once; tell whether it is time to give the holes back."""
         applied = self._applied()
         quiet = applied - self._seen <= QUIET_ENTRIES
         self._seen = applied
-        if not quiet or applied - self._trimmed < BURST_ENTRIES:
+        self._looks += 1
+        is_over = quiet and applied - self._trimmed >= BURST_ENTRIES
+        if not is_over and self._looks < LOOKS_MAX:
             return False
-        self._trimmed = applied
+        self._trimmed, self._looks = applied, 0
         return True
 
     def _look_on(self) -> None:

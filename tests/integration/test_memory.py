@@ -43,7 +43,7 @@ def rss_with_a_crowd(address: str, pid: int) -> int:
     return peak
 
 
-@pytest.mark.parametrize("kib", [512, 200, 60, 20])  # beyond the allocator's threshold, and not
+@pytest.mark.parametrize("kib", [512, 200, 60, 20])
 async def test_memory_returns_after_load(tmp_path, kib):
     value = os.urandom(kib * limits.KIB)
     with Cluster(tmp_path, nodes=1, options=("--snapshot-every-bytes", "16777216")) as cluster:

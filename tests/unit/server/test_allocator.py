@@ -9,6 +9,8 @@ import pytest
 
 from coordsvc.server import allocator
 
+needs_glibc = pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="another allocator")
+
 RESIDENT = """
 import sys
 from pathlib import Path
@@ -27,17 +29,17 @@ if sys.argv[1] == "fixed":
 bytes(30_000_000)  # by itself this raises the threshold
 start = resident()
 values, small = [], []
-for n in range(200):
-    values.append(b"%d" % n * 200_000)
-    small.append(b"x%d" % n * 300)
+for n in range(20):
+    values.append(b"x" * (allocator.MMAP_THRESHOLD_BYTES + n))
+    small.append(b"x%d" % n * 50_000)
 values.clear()
 print((resident() - start) // 1024)
 """
 )
 
 
-@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="another allocator")
-def test_large_values_leave_the_process_when_they_are_freed():
+@needs_glibc
+def test_large_blocks_leave_the_process_when_they_are_freed():
     def left_mib(how):
         told = subprocess.run(
             [sys.executable, "-c", PROGRAM, how], capture_output=True, text=True, check=True
@@ -45,6 +47,26 @@ def test_large_values_leave_the_process_when_they_are_freed():
         return int(told.stdout)
 
     assert left_mib("fixed") < 10 < left_mib("as it is")
+
+
+COPIES = """
+import resource
+from coordsvc.base import limits
+from coordsvc.server import allocator
+
+allocator.give_back_what_is_freed()
+copies = [b"x" * limits.BATCH_BYTES_MAX for _ in range(3)]
+before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+for _ in range(100):
+    copies[0] = None
+    copies[0] = b"x" * limits.BATCH_BYTES_MAX
+print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
+"""
+
+
+@needs_glibc
+def test_a_batch_takes_the_pages_of_the_one_before():
+    assert int(subprocess.check_output([sys.executable, "-c", COPIES])) < 1_000
 
 
 def test_a_platform_without_it_is_left_alone(monkeypatch):
@@ -70,7 +92,7 @@ print((before - start) // 1024, (resident() - start) // 1024)
 )
 
 
-@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="another allocator")
+@needs_glibc
 def test_the_holes_that_smaller_values_left_are_given_back():
     told = subprocess.run(
         [sys.executable, "-c", HOLES], capture_output=True, text=True, check=True
@@ -103,14 +125,16 @@ def test_little_by_little_comes_to_a_burst_as_well():
     ]  # fmt: skip
 
 
-def test_a_node_at_rest_is_left_alone():
+@pytest.mark.parametrize("entries", [0, 10_000])
+def test_a_node_at_rest_or_never_quiet_gives_back_once_a_minute(entries):
     node = Node()
     assert node.looks_after(allocator.BURST_ENTRIES)
-    assert not any(node.looks_after(0) for _ in range(10))
+    assert [s for s in range(5, 130, 5) if node.looks_after(entries)] == [60, 120]
 
 
 async def test_it_looks_as_long_as_it_runs(monkeypatch):
     monkeypatch.setattr(allocator, "LOOK_S", 0.001)
+    monkeypatch.setattr(allocator, "LOOKS_MAX", sys.maxsize)
     trimmed = asyncio.Event()
     loop = asyncio.get_running_loop()
     applied = [0]
