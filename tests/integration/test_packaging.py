@@ -199,14 +199,23 @@ def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, 
 @needs_a_compiler
 @pytest.mark.parametrize("to_test", [False, True])
 def test_where_no_cluster_runs_users_get_their_modules_but_nothing_is_measured(tmp_path, to_test):
-    tree = tree_that_compiles(FEW[:1], tmp_path / "tree")
+    tree = tree_that_compiles(FEW[:1], tmp_path / "sources")
     (tree / "deploy" / "typical_load.py").write_text("raise SystemExit(1)")
     for name in GENERATOR:
         (tree / name).write_text("")
     command = [sys.executable, "deploy/compile.py", "--rooms", tmp_path, *["--to-test"] * to_test]
     done = subprocess.run(command, cwd=tree, capture_output=True, text=True, check=False)
-    assert "what is hot" in done.stderr
+    assert re.search("what is hot" + ".*typical_load" * is_gcc(), done.stderr)
     assert done.returncode == (to_test and is_gcc())
+    if not done.returncode:
+        shutil.copytree(tmp_path / "lib", tree, dirs_exist_ok=True)
+        where = "from coordsvc.base import paths; print(paths.__file__, end='')"
+        env = os.environ | {"PYTHONPATH": str(tree)}
+        loaded = subprocess.check_output(
+            [sys.executable, "-c", where], env=env, cwd=tree, text=True
+        )
+        assert loaded == str(tree / "coordsvc" / "base" / f"paths{SUFFIX}")
+        assert not any(tmp_path.rglob("*.gcda")), "they are not those that count"
 
 
 def test_there_is_one_version(server, client):
