@@ -21,7 +21,7 @@ class WaitingCommands:
         self.bytes = 0
         """Of all that wait."""
         self._ahead_bytes = 0
-        """Of the small ones that have gone ahead since the last one that waited went."""
+        """Of the small ones that have gone ahead, less those of the line that have gone since."""
 
     def add(self, client: Client, command: bytes) -> None:
         """Have a command wait behind the others of its client."""
@@ -36,14 +36,14 @@ class WaitingCommands:
         if commands:
             self._by_client[client] = commands
         self.bytes -= len(command)
-        self._ahead_bytes = 0
+        self._ahead_bytes = max(0, self._ahead_bytes - len(command)) if self.bytes else 0
         return command
 
     def may_go_ahead(self, client: Client, command: bytes) -> bool:
         """Tell whether a new command need not wait: a small one, of somebody with none in the line.
 
-        Else everybody's small writes take as long as the largest ones of anybody. So that these are
-        not overtaken for ever, no more goes ahead of each than may be on the way.
+        Else everybody's small writes take as long as the largest ones of anybody. So that the line
+        has half of what goes, they lead by no more than may be on the way.
         """
         size = len(command)
         if (

@@ -33,7 +33,9 @@ def test_what_waits_is_not_overtaken_for_ever():
     count = limits.PASSED_ON_BYTES_MAX // SMALL_BYTES
     assert [waiting.may_go_ahead("b", small) for _ in range(count + 1)] == [True] * count + [False]
     waiting.take()
-    assert waiting.may_go_ahead("b", small)
+    assert [waiting.may_go_ahead("b", small) for _ in range(2)] == [True, False], "byte for byte"
+    waiting.take()
+    assert all(waiting.may_go_ahead("b", small) for _ in range(count))
 
 
 def test_nothing_is_left_of_who_has_gone():
