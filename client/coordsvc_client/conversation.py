@@ -242,7 +242,7 @@ class Conversation(Standing):
             case [ops.LEADER, str(node), str(address), int(), *rest]:
                 self.cluster.receive_news(node, address, rest)
             case [ops.GOODBYE, int(code), str(text), *_]:
-                self._receive_goodbye(code, text)
+                self._receive_goodbye(code, text, now)
             case [ops.WELCOME, int(session), bytes(password), int(timeout_ms), *rest]:
                 self._receive_welcome((session, password, timeout_ms), rest, now)
             case [int(kind), *_] if kind < ops.GOODBYE:
@@ -324,12 +324,12 @@ class Conversation(Standing):
         else:
             self.requests.go_on()
 
-    def _receive_goodbye(self, code: int, text: str) -> None:
+    def _receive_goodbye(self, code: int, text: str, now: int) -> None:
         self.farewell = Farewell(code, text)
         if not self.welcomed:
             self.requests.refused()
         elif code == codes.OVERLOADED:
-            self.requests.shrink_window()
+            self.requests.shrink_window(now)
         if code in SESSION_ENDERS:
             self._session_end = code
 

@@ -25,6 +25,8 @@ LONG_BYTES: Final = WINDOW_BYTES // WINDOW
 SHRINK: Final = 16
 """Those bytes are divided by this when a server has no room; they grow by such a part of each long
 request that is over."""
+SHRUNK_MS: Final = 60_000
+"""After so long they are all there again, also for a client that sends little."""
 BACKLOG_MAX: Final = 100_000
 """Requests without an answer, sent or not; no more should be asked."""
 TIDY_SLACK: Final = 256
@@ -107,6 +109,7 @@ class RequestQueue:
         "_oldest",
         "_round",
         "_serial",
+        "_shrunk_until",
         "due",
         "in_flight",
         "next_round",
@@ -129,6 +132,7 @@ class RequestQueue:
         self._long: deque[tuple[Request, int]] = deque()  # sent, with their sizes; some are back
         self._long_bytes = 0
         self._long_bytes_max = WINDOW_BYTES
+        self._shrunk_until = 0
         self._is_held = False
         self._oldest = 0  # no open mutation has a lower serial
         self._closed = 0  # how many were, at the last refusal
@@ -244,8 +248,7 @@ class RequestQueue:
                 continue
             out.append(head_of(size) + body)
             if size >= LONG_BYTES:
-                self._long.append((request, size))
-                self._long_bytes += size
+                self._count_long(request, size, now)
                 room = 0 if self._is_heavy() else room
 
     def _begin_round(self, consistency: int) -> None:
@@ -268,6 +271,12 @@ class RequestQueue:
             self.unsent += sorted(self.next_round, key=lambda request: request.serial)
             self.next_round, self._round = [], []
 
+    def _count_long(self, request: Request, size: int, now: int) -> None:
+        self._long.append((request, size))
+        self._long_bytes += size
+        if now >= self._shrunk_until:
+            self._long_bytes_max = WINDOW_BYTES
+
     def _is_heavy(self) -> bool:
         """Tell whether the long requests on the wire fill the window."""
         while self._long and not self._long[0][0].in_flight:
@@ -276,12 +285,13 @@ class RequestQueue:
             self._long_bytes_max = min(self._long_bytes_max + size // SHRINK, WINDOW_BYTES)
         return self._long_bytes >= self._long_bytes_max
 
-    def shrink_window(self) -> None:
+    def shrink_window(self, now: int) -> None:
         """Keep fewer long requests on the wire: a server has ended the connection for want of room.
 
         Many clients that came back with a full window would keep it busy with what it throws away.
         """
         self._long_bytes_max = max(self._long_bytes_max // SHRINK, LONG_BYTES)
+        self._shrunk_until = now + SHRUNK_MS
 
     def go_on(self, _code: int = 0, _revision: int = 0, _value: object = None) -> None:
         """Send what `requeue` has held back: the lease is seen to. Can hear a ping's answer."""

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc_client.requests import LONG_BYTES, WINDOW, WINDOW_BYTES, RequestQueue
+from coordsvc_client.requests import LONG_BYTES, SHRUNK_MS, WINDOW, WINDOW_BYTES, RequestQueue
 from coordsvc_client.silence import NEVER
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FRAME_BYTES_MAX, FrameSplitter, decode
@@ -65,7 +65,7 @@ def test_nor_more_bytes_of_long_requests_but_for_a_ping():
 def test_a_window_that_has_shrunk_takes_one_and_grows_slowly_to_what_it_was():
     requests, value, counts = RequestQueue(), bytes(WINDOW_BYTES // 8), []
     for _ in range(10):
-        requests.shrink_window()
+        requests.shrink_window(0)
     for _ in range(200):
         requests.mutate(ops.SET, ("/a", value, -1, []), record([]))
     while on_the_wire := sent(requests):
@@ -73,6 +73,15 @@ def test_a_window_that_has_shrunk_takes_one_and_grows_slowly_to_what_it_was():
         for _op, serial, *_ in on_the_wire:
             requests.close(requests.open[serial])
     assert (counts[:10], max(counts), sum(counts)) == ([1] * 10, 8, 200)
+
+
+@pytest.mark.parametrize(("later_ms", "count"), [(SHRUNK_MS - 1, 1), (SHRUNK_MS, 8)])
+def test_it_is_also_whole_again_after_a_while(later_ms, count):
+    requests = RequestQueue()
+    requests.shrink_window(5)
+    for _ in range(9):
+        requests.mutate(ops.SET, ("/a", bytes(WINDOW_BYTES // 8), -1, []), record([]))
+    assert len(sent(requests, now=5 + later_ms)) == count
 
 
 def crowded(count):
