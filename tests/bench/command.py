@@ -37,6 +37,7 @@ Action = Callable[[argparse.Namespace], None]
 
 LOOPS = {
     "write": workloads.matrix(["write"]),
+    "values": workloads.sizes(),
     "read": workloads.matrix(["read", "local"]),
     "lock": workloads.matrix(["lock"]),
     "churn": workloads.matrix(["churn"]),
@@ -92,6 +93,7 @@ def watch(options: argparse.Namespace) -> None:
 SUBJECTS: dict[str, tuple[Action, str]] = {
     "all": (quick, "the most telling of everything, in about two minutes (default)"),
     "write": (loops, "durable writes of existing keys"),
+    "values": (loops, "the same with values of up to a megabyte"),
     "read": (loops, "linearizable and local reads"),
     "lock": (loops, "lock and unlock, uncontended"),
     "churn": (loops, "create and delete"),

@@ -12,6 +12,8 @@ from tests.bench.nodes import Nodes, require_synced
 
 KEYS = 1_000
 VALUE_BYTES = 100
+TREE_BYTES_MAX = 10_000_000
+"""Large values go to fewer keys: it is not snapshots of them that are to be measured."""
 WARM_S = 0.25
 REQUESTS_PER_OPERATION = {"write": 1, "churn": 1, "lock": 2}
 """How many durable requests an operation has; those not named are reads."""
@@ -36,11 +38,13 @@ class Loop:
     door: str = "leader"
     awaited: bool = False
     """Whether tasks await the client's methods; else callbacks ask through `submit`."""
+    value_bytes: int = VALUE_BYTES
 
     @property
     def title(self) -> str:
         """Return how a table names it."""
-        return f"{TITLES[self.workload]}, {self.door}{', awaited' if self.awaited else ''}"
+        size = "" if self.value_bytes == VALUE_BYTES else f" of {self.value_bytes:,} B"
+        return f"{TITLES[self.workload]}{size}, {self.door}{', awaited' if self.awaited else ''}"
 
 
 def matrix(workloads: Iterable[str]) -> list[Loop]:
@@ -64,6 +68,11 @@ def selection() -> list[Loop]:
     loops += [Loop("lock", w, 1) for w in (1, 64, 256)]
     loops += [Loop(workload, 64, 1, "follower") for workload in ("write", "read", "local")]
     return loops
+
+
+def sizes() -> list[Loop]:
+    """Return writes of values from the usual size to the largest."""
+    return [Loop("write", 16, 4, value_bytes=10**power) for power in range(2, 7)]
 
 
 def both_ways() -> list[Loop]:
@@ -129,8 +138,8 @@ def run_loop(
         awaited=loop.awaited,
         warm_s=warm_s,
         measure_s=seconds,
-        keys=KEYS,
-        value_bytes=VALUE_BYTES,
+        keys=min(KEYS, TREE_BYTES_MAX // loop.value_bytes),
+        value_bytes=loop.value_bytes,
         pids=nodes.roles(),
     )
     requests = REQUESTS_PER_OPERATION.get(loop.workload, 0)
