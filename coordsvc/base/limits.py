@@ -78,6 +78,7 @@ APPENDS_IN_FLIGHT_MAX: Final = 256  # to one follower
 APPENDS_IN_FLIGHT_BYTES_MAX: Final = 4 * MIB  # to one follower, before its answer
 BATCH_BYTES_MAX: Final = 1 * MIB  # of one write to the log
 PROPOSALS_BYTES_MAX: Final = 64 * MIB  # not yet committed; beyond it writes are refused
+UNTHROTTLED_BYTES_MAX: Final = 16 * MIB  # of those, of ZooKeeper clients; more is not read yet
 PASSED_ON_BYTES_MAX = 2 * MIB  # of those, at the leader or on the way to it; the rest wait
 PEER_FRAME_BYTES_MAX: Final = 16 * MIB
 SNAPSHOT_CHUNK_BYTES = 256 * KIB

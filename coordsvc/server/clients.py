@@ -17,7 +17,7 @@ from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.protocols.talk import Talk
 from coordsvc.protocols.zookeeper.conversation import ZooKeeperConversation
-from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
+from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall
 from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
@@ -157,6 +157,8 @@ class ClientPort:
         self.at_once_until = self.driver.counters.bytes_out + BYTES_PER_TURN
         if self.zookeeper.surveys:
             go_on(self.zookeeper.surveys)
+        if self.zookeeper.throttle.waiting:
+            self.zookeeper.throttle.go_on(monotonic_ms())
         for crowd in self._crowds:
             if crowd.room <= 0:
                 crowd.go_on()
@@ -175,11 +177,14 @@ class ClientPort:
             self._flush_slice(self.hall.told)
         told = self._flush_slice(self.zookeeper.told) if self.zookeeper.told else []
         if others or told:
-            for conversation in (*others, *told):
-                conversation.go_on()
-            if not self.driver.replica.is_quiet:  # a write that was held has gone on
-                self.driver.schedule()
+            self._go_on([*others, *told])
         if self.zookeeper.dirty or self.zookeeper.surveys or self.zookeeper.crowd.waiting:
+            self.driver.schedule()
+
+    def _go_on(self, flushed: list[Answering]) -> None:
+        for conversation in flushed:
+            conversation.go_on()
+        if not self.driver.replica.is_quiet:  # a write that was held has gone on
             self.driver.schedule()
 
     @property

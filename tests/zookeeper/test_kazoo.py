@@ -22,6 +22,7 @@ from kazoo.exceptions import (
 from kazoo.protocol.states import EventType
 from kazoo.security import make_acl, make_digest_acl
 
+from coordsvc.base import limits
 from tests.zookeeper import reference
 from tests.zookeeper.kazoo_recipes import RECIPES, soon
 from tests.zookeeper.services import Ours, Service, Theirs, hosts
@@ -244,3 +245,16 @@ def test_every_recipe_goes_on_when_the_leader_dies(service, path):
             assert (one.client_id, two.client_id) == sessions
     finally:
         service.restore()
+
+
+@pytest.mark.slow
+def test_who_writes_faster_than_is_decided_is_slowed_down_and_stays_connected(tmp_path):
+    """Four times what a node takes, all at one. (The heap of our ZooKeepers is too small.)"""
+    value = bytes(limits.PROPOSALS_BYTES_MAX // 256)
+    with Ours(tmp_path) as service, contextlib.ExitStack() as stack:
+        writers = [stack.enter_context(clients(service, 1))[0] for _ in range(16)]
+        writers[0].create("/x")
+        asked = [[each.set_async("/x", value) for _ in range(64)] for each in writers]
+        versions = [[write.get(timeout=60).version for write in own] for own in asked]
+    assert all(own == sorted(own) for own in versions)
+    assert sorted(version for own in versions for version in own) == [*range(1, 1025)]

@@ -28,6 +28,9 @@ ATTACHING: Final = 1  # it is being carried out; requests behind it wait
 OPEN: Final = 2
 CLOSED: Final = 3
 
+THROTTLED_BYTES_MAX: Final = 64 * limits.KIB
+"""Held of a connection whose writes wait, as those of thousands may: the rest stays unread."""
+
 
 class Connection(Client, Answering):
     """The state and the sending side of one connection; it looks into no request.
@@ -77,7 +80,10 @@ class Connection(Client, Answering):
     @property
     def clogged(self) -> bool:
         """Whether so much waits here that no more should be read for now."""
-        return self._held_bytes > limits.FRAME_BYTES_MAX
+        held = self._held_bytes
+        return held > THROTTLED_BYTES_MAX and (
+            held > limits.FRAME_BYTES_MAX or self in self._hall.throttle.waiting
+        )
 
     def is_silent(self, now: Millis) -> bool:
         """Tell whether the client has been silent for longer than its session's timeout."""
@@ -87,6 +93,13 @@ class Connection(Client, Answering):
         """Count the client as heard from: it is clogged, and its pings are not read."""
         self._heard_at = self._replica.now
         self._replica.touch(self.session, self._heard_at)
+
+    def take_turn(self) -> None:
+        """Begin writes that were throttled. The runtime is to look at it: it may be read again."""
+        self.go_on()
+        if not self._dirty:
+            self._dirty = True
+            self._hall.dirty.append(self)
 
     def facts(self, now: Millis, wall_now: Millis, *, secure: bool) -> ConnectionFacts:
         """Return what operators are told of this connection; `wall_now` is ms since 1970."""
@@ -98,6 +111,7 @@ class Connection(Client, Answering):
         """The connection is gone."""
         self._stage = CLOSED
         self._hall.crowd.leave(self)
+        self._hall.throttle.leave(self, self._line.abandon())
         self._replica.disconnect(self)
 
     # ------------------------------------------------------------------ what is unsent, or waits
@@ -135,7 +149,7 @@ class Connection(Client, Answering):
     def _close(self) -> None:
         if self._stage != CLOSED:
             self._stage = CLOSED
-            self._line.waiting.clear()
+            self._hall.throttle.leave(self, self._line.abandon())
             self._held.clear()
             self._held_bytes = 0
             self._replica.disconnect(self)

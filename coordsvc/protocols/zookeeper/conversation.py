@@ -25,6 +25,7 @@ from coordsvc.protocols.zookeeper.line import ALONE, IN_LINE
 from coordsvc.protocols.zookeeper.reconfiguring import begin
 from coordsvc.protocols.zookeeper.records import ConnectRequest, pack_connect_response
 from coordsvc.protocols.zookeeper.shortcuts import path_reply, plain_step, stat_reply
+from coordsvc.protocols.zookeeper.throttle import weight_of
 from coordsvc.protocols.zookeeper.writes import (
     WRITES,
     RefusedError,
@@ -164,12 +165,16 @@ class ZooKeeperConversation(Connection):
         if self._read_only and op in readonly.REFUSED:
             return self._refuse(xid, op)
         is_write = op in WRITES
-        if (is_write and not line.takes_writes) or (
-            hall.crowd.room <= 0 and not line.waiting and waits_for_room(hall, self, frame)
-        ):
+        weight = weight_of(len(frame), line.ahead_bytes) if is_write else 0
+        must_wait = (
+            not line.takes_writes or (weight > 0 and hall.throttle.holds_back(self, weight))
+            if is_write
+            else hall.crowd.room <= 0 and not line.waiting and waits_for_room(hall, self, frame)
+        )
+        if must_wait:
             return self._put_off()
         if is_write:
-            self._write(xid, op, frame)
+            self._write(xid, op, frame, weight)
         elif op in IN_LINE:
             if line.waiting:
                 line.add_read(op, frame, self._replica.machine.tree.nodes)
@@ -209,7 +214,7 @@ class ZooKeeperConversation(Connection):
 
     # ------------------------------------------------------------------ writes
 
-    def _write(self, xid: int, op: int, frame: bytes) -> None:
+    def _write(self, xid: int, op: int, frame: bytes, weight: int) -> None:
         kinds: list[int] = []
         step = plain_step(op, frame) if op in _FREQUENT else None
         try:
@@ -228,7 +233,8 @@ class ZooKeeperConversation(Connection):
         self._serial += 1
         bare = self._bare or op == numbers.CLOSE_SESSION
         command = command_of(self._prefix, self._serial, step, self.who, bare=bare)
-        self._line.add_write(Write(xid, op, len(command), kinds))
+        self._line.add_write(Write(xid, op, len(command), kinds, weight))
+        self._hall.throttle.room -= weight
         replica.submit(self, self._serial, command)
 
     def _fail_in_line(self, xid: int, error: int) -> None:
@@ -248,6 +254,7 @@ class ZooKeeperConversation(Connection):
         assert type(write) is Write, "writes are decided in the order sent"
         line.ahead_bytes -= write.size
         line.writes -= 1
+        self._hall.throttle.room += write.weight
         if code:
             self._send(failure(write.xid, applied.revision, self._hall.counted(error_of(code))))
         elif write.op == numbers.SET_DATA:

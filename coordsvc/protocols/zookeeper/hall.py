@@ -16,6 +16,7 @@ from coordsvc.protocols.zookeeper.jute import FRAME_BYTES_MAX
 from coordsvc.protocols.zookeeper.listings import Listings
 from coordsvc.protocols.zookeeper.operators.meter import Meter
 from coordsvc.protocols.zookeeper.sasl import DigestMd5
+from coordsvc.protocols.zookeeper.throttle import Throttle
 from coordsvc.replica.replica import Replica
 
 
@@ -41,6 +42,8 @@ class ZooKeeperHall:
     """Reads that look at much; the runtime has them go on for a while in each turn."""
     crowd: Crowd = field(default_factory=Crowd, kw_only=True)
     """Long answers that wait; the runtime has a share of them made in each turn."""
+    throttle: Throttle = field(default_factory=Throttle, kw_only=True)
+    """Writes that wait; the runtime has them begun as others are decided."""
     listings: Listings = field(default_factory=Listings, kw_only=True)
     new_password: Callable[[], bytes]
     """Return 16 bytes that nobody can guess."""

@@ -104,5 +104,11 @@ class Line:
         elif node.children:
             self.owed_bytes += sum(map(len, node.children))
 
+    def abandon(self) -> int:
+        """Drop all that waits; return the weight of the writes among it."""
+        size = sum(each.weight for each in self.waiting if isinstance(each, Write))
+        self.waiting.clear()
+        return size
+
     def _begin(self) -> None:
         self.owed_bytes = self.forced_bytes = self._longest = 0

@@ -74,13 +74,14 @@ class RefusedError(Exception):
 class Write:
     """A write that waits for its outcome."""
 
-    __slots__ = ("op", "size", "steps", "xid")
+    __slots__ = ("op", "size", "steps", "weight", "xid")
 
-    def __init__(self, xid: int, op: int, size: int, steps: list[int]) -> None:
+    def __init__(self, xid: int, op: int, size: int, steps: list[int], weight: int = 0) -> None:
         self.xid = xid
         self.op = op
         self.size = size
         self.steps = steps  # the operations of a multi
+        self.weight = weight  # what it takes of the throttle's room
 
 
 def request_of(op: int, reader: Reader, who: Who) -> tuple[list[Value], list[int]]:

@@ -11,6 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from coordsvc.protocols.crowd import Crowd
+from coordsvc.protocols.zookeeper.throttle import Throttle
 from coordsvc.server import clients as module
 from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
@@ -65,6 +66,7 @@ class FakeHall:
         self.told = deque()
         self.surveys = deque()
         self.crowd = Crowd()
+        self.throttle = Throttle()
 
 
 class FakeDriver:
@@ -474,3 +476,20 @@ async def test_reads_that_look_at_much_go_on_turn_by_turn_until_they_are_done(po
         while port.zookeeper.surveys:
             await asyncio.sleep(0)
     assert looked == [0, 1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("room", [0, 1])
+async def test_writes_that_were_throttled_are_begun_but_no_turn_is_spent_on_waiting(port, room):
+    done = []
+
+    class Talk:
+        clogged = False
+
+        def take_turn(self):
+            done.append("begun")
+
+    port.driver.schedule = lambda: done.append("turn")
+    port.zookeeper.throttle.room = room
+    port.zookeeper.throttle.waiting[Talk()] = None
+    port.flush()
+    assert done == ["begun"] * room

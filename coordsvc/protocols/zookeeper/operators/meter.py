@@ -61,7 +61,7 @@ class Tally:
     def answered(self, frames: int, now: Millis, also: Meter) -> None:
         """Frames are sent: what waits has its answer. The duration goes to `also` too."""
         self.sent += frames
-        if self._asked_at:
+        if frames and self._asked_at:
             took = max(0, now - self._asked_at)
             self._asked_at = 0
             self.meter.add(took)
