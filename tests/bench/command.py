@@ -37,7 +37,6 @@ Action = Callable[[argparse.Namespace], None]
 
 LOOPS = {
     "write": workloads.matrix(["write"]),
-    "values": workloads.sizes(),
     "read": workloads.matrix(["read", "local"]),
     "lock": workloads.matrix(["lock"]),
     "churn": workloads.matrix(["churn"]),
@@ -76,6 +75,17 @@ def loops(options: argparse.Namespace) -> None:
         workloads.print_loops(found)
 
 
+def values(options: argparse.Namespace) -> None:
+    """One size after the other: what large values leave to the disk would slow small ones."""
+    rounds, seconds = options.rounds or 3, options.seconds or 2.0
+    with Nodes(options.folder) as nodes, LoadGenerator() as generator:
+        workloads.fill_keys(generator, nodes)
+        found = []
+        for loop in workloads.sizes():
+            found += workloads.rounds_of(generator, nodes, [loop], rounds=rounds, seconds=seconds)
+        workloads.print_loops(found)
+
+
 def watch(options: argparse.Namespace) -> None:
     """Watch fan-out in all forms."""
     with Nodes(options.folder) as nodes, LoadGenerator() as generator:
@@ -93,7 +103,7 @@ def watch(options: argparse.Namespace) -> None:
 SUBJECTS: dict[str, tuple[Action, str]] = {
     "all": (quick, "the most telling of everything, in about two minutes (default)"),
     "write": (loops, "durable writes of existing keys"),
-    "values": (loops, "the same with values of up to a megabyte"),
+    "values": (values, "the same with values of up to a megabyte"),
     "read": (loops, "linearizable and local reads"),
     "lock": (loops, "lock and unlock, uncontended"),
     "churn": (loops, "create and delete"),
