@@ -18,7 +18,11 @@ def test_they_are_those_of_the_library():
 
 
 @pytest.mark.parametrize(("told", "count"), [(7, 7), (0, 3)])
-def test_files_are_listed_only_where_the_kernel_does_not_count_them(monkeypatch, told, count):
+def test_files_are_listed_only_where_the_kernel_does_not_count_them(
+    monkeypatch, tmp_path, told, count
+):
+    (tmp_path / "statm").write_text("2 1")
+    monkeypatch.setattr(process_metrics, "PAGES", tmp_path / "statm")
     metrics = ProcessMetrics()
     folder = SimpleNamespace(stat=lambda: SimpleNamespace(st_size=told))
     monkeypatch.setattr(descriptors, "Path", lambda _name: folder)

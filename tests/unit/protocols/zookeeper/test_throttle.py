@@ -94,6 +94,16 @@ def test_much_room_at_once_is_shared(house, guests):
     assert begun(guests) == [2, 1, 1]
 
 
+def test_a_turn_without_an_answer_does_not_end_the_latency_that_operators_see(house, guests):
+    write(guests[0])
+    write(guests[1])
+    turn(house)
+    assert guests[1].sent() == []
+    house.pass_time(100)
+    assert versions(guests[1]) == [2]
+    assert house.hall.meter.latency().most == 100
+
+
 def test_who_cannot_use_its_turn_is_read_again(house, guests):
     write(guests[0])
     write(guests[1], THROTTLED_BYTES_MAX)
