@@ -62,6 +62,7 @@ ROOMS: Final = (
     "client/coordsvc_client/lease.py",
     "client/coordsvc_client/link.py",
     "client/coordsvc_client/moves.py",
+    "client/coordsvc_client/records.py",
     "client/coordsvc_client/requests.py",
     "client/coordsvc_client/silence.py",
     "client/coordsvc_client/standing.py",

@@ -29,8 +29,8 @@ from coordsvc_client.model import (
     bytes_of,
     lock_of,
     ms_of,
-    stat_of,
 )
+from coordsvc_client.records import stat_of
 from coordsvc_client.session import SessionClient
 from coordsvc_client.stream import WatchStream
 from coordsvc_client.transaction import Txn, kind_of

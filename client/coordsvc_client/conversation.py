@@ -194,6 +194,7 @@ class Conversation(Standing):
                 self._receive_frame(decode(body), now)
         except FrameError as error:
             self.farewell = Farewell(codes.BAD_FRAME, f"the server broke the protocol: {error}")
+            self.calm_ms = 0
         if self._session_end:
             self._lose_session(self._session_end)
         self.silence.heard(now, waiting=self.requests.in_flight > 0)
@@ -230,6 +231,7 @@ class Conversation(Standing):
         return False
 
     def _receive(self, message: list[object], now: int) -> None:
+        self.calm_ms = 0  # whatever this is, the driver is to look at everything again
         match message:
             case [int(serial), int(code), int(revision), value, *_] if serial > 0:
                 self._receive_reply(serial, code, revision, value, now)

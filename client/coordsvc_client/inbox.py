@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from types import CoroutineType
 from typing import Final
 
@@ -13,7 +12,8 @@ from coordsvc_client.chroot import Chroot
 from coordsvc_client.errors import BadRequest, CoordError, error_for
 from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
-from coordsvc_client.model import EVENT_KINDS, Event, stat_of
+from coordsvc_client.model import Event
+from coordsvc_client.records import event_of
 from coordsvc_client.standing import State
 from coordsvc_client.watching import Watch
 
@@ -23,8 +23,6 @@ QUEUE_BYTES_MAX: Final = 128 * 1024 * 1024
 """Of their data; the same happens beyond it."""
 TURNS_MAX: Final = 10
 """Of the loop, that a cancellation is given to reach a task: one for each task group on its way."""
-_new_event: Final[Callable[[tuple[object, ...]], Event]] = partial(tuple.__new__, Event)
-"""Makes one without a call of Python's, in a quarter of the time that a frozen dataclass takes."""
 
 
 class Caller:
@@ -45,7 +43,7 @@ def tell(listener: Callable[[Event], object], event: Event) -> None:
 
     """
     result = listener(event)
-    if isinstance(result, CoroutineType):
+    if result is not None and isinstance(result, CoroutineType):
         result.close()
         raise BadRequest("nobody would await this listener: use `async for`", path=event.path)
 
@@ -114,10 +112,9 @@ class Inbox:
         self, kind: int, path: str, revision: int, stat: list[int] | None, data: bytes | None
     ) -> None:
         """Take one event from the conversation."""
-        numbers = None if stat is None else stat_of(stat)
         if self._has_prefix:
             path = self.chroot.outer(path)
-        event = _new_event((EVENT_KINDS[kind], path, revision, numbers, data))
+        event = event_of(kind, path, revision, stat, data)
         caller = self.caller
         if caller is None or caller.woken.done() or self.is_cancellation_due():
             self._keep(event)

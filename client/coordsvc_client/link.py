@@ -132,15 +132,17 @@ class Link(Owner):
         if self._flush_due:
             conversation.receive_data(data, now)
             return
+        requests = conversation.requests
+        had_asked = requests.in_flight > 0
         self._flush_due = True  # so that those who are called back need not ask for it
         try:
             conversation.receive_data(data, now)
         finally:
             self._flush_due = False
-        if self._woken and not conversation.requests.unsent:
+        if self._woken and not requests.unsent:
             self.poke()  # after those who were awaiting what has come
-        else:
-            self._send(now)
+        elif had_asked or requests.open or not conversation.calm_ms or now >= self._timer_at:
+            self._send(now)  # not after mere events, which leave nothing to send or to see to
 
     def lost(self, connection: Connection) -> None:
         """Have a connection left that has ended, or is of no more use."""

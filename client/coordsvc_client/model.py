@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
 from math import isfinite
-from typing import Final, Literal, NamedTuple, Protocol, TypeAlias, cast
+from typing import Literal, NamedTuple, Protocol, TypeAlias, cast
 
 from coordsvc_client.wire import ops
 
@@ -97,16 +97,6 @@ class Stat(NamedTuple):
     ttl_ms: int
 
 
-_STAT_FIELDS: Final = len(Stat._fields)
-
-
-def stat_of(value: object) -> Stat:
-    """Return the stat in a reply; elements of later protocol versions are left out."""
-    if type(value) is list and len(value) == _STAT_FIELDS:
-        return tuple.__new__(Stat, value)  # in half the time of `_make`
-    return Stat._make(cast("list[int]", value)[:_STAT_FIELDS])
-
-
 @dataclass(frozen=True, slots=True)
 class Node:
     """A node as it was at some revision."""
@@ -158,14 +148,6 @@ class EventKind(StrEnum):
     DELETED = "deleted"
     RESYNC = "resync"
     """The history was cut: read again. What follows are the changes after `revision`."""
-
-
-EVENT_KINDS: dict[int, EventKind] = {
-    0: EventKind.RESYNC,
-    ops.CREATED: EventKind.CREATED,
-    ops.CHANGED: EventKind.CHANGED,
-    ops.DELETED: EventKind.DELETED,
-}
 
 
 class Event(NamedTuple):

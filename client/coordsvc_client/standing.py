@@ -76,7 +76,8 @@ class Standing:
         self.on_state = on_state
         self.calm_ms: int = 0
         """What begins after a call of `deadline` is due no sooner than so long after it began, but
-        for what `requests.due` says: before that there is no need to ask for the deadline again."""
+        for what `requests.due` says: before that there is no need to ask for the deadline again.
+        0 after any news but answers and events."""
         self._session_end = codes.OK
 
     def update_state(self, now: int) -> None:

@@ -7,7 +7,8 @@ from typing import NamedTuple, TypeAlias, cast
 
 from coordsvc_client.chroot import Chroot
 from coordsvc_client.errors import TransactionFailed
-from coordsvc_client.model import Data, Seconds, Stat, bytes_of, ms_of, stat_of
+from coordsvc_client.model import Data, Seconds, Stat, bytes_of, ms_of
+from coordsvc_client.records import stat_of
 from coordsvc_client.wire import codes, ops
 
 Sender: TypeAlias = Callable[[tuple[object, ...], Seconds | None], Awaitable[tuple[int, object]]]

@@ -17,7 +17,6 @@ from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Endpoints, parse_address
 from coordsvc_client.link import Link
-from coordsvc_client.watching import Watch
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.bench.counting import Calls
@@ -99,18 +98,11 @@ async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loo
     ends = Ends()
     clients, wires = await linked(ends)
     tally = Tally(ROUNDS * CONNECTIONS)
-
-    def deliver(*_event: object) -> None:
-        tally.one()
-
-    for client, wire in zip(clients, wires, strict=True):
-        watch = Watch(
-            PATH, mode=ops.WATCH_NODE, since=0, with_data=False, deliver=deliver, fail=Mock()
-        )
-        client.link.conversation.watches.add(watch)
-        client.link.poke()
-        await asyncio.sleep(0)
-        wire.data_received(encode_frame([[watch.id, 0, 7, 7]]))
+    streams = [client.watch(PATH, data=False) for client in clients]
+    listening = asyncio.gather(*(stream.each(tally.event) for stream in streams))
+    await asyncio.sleep(0)
+    for wire in wires:
+        wire.data_received(encode_frame([[1, 0, 7, 7]]))
     await asyncio.sleep(0)
     with Calls() as calls:
         for revision in range(8, 8 + ROUNDS):
@@ -120,8 +112,11 @@ async def test_an_event_takes_few_calls_of_a_client_and_no_other_turn_of_the_loo
             await asyncio.sleep(0)
     assert tally.complete.is_set()
     each = calls.count / ROUNDS / CONNECTIONS
-    assert each <= 18, f"{each:.1f} calls for an event"
+    assert each <= 22, f"{each:.1f} calls for an event, from the socket to the listener"
     assert not calls.interpreted(at_least=ROUNDS)
+    for stream in streams:
+        await stream.aclose()
+    await listening
     await asyncio.gather(*(client.link.close() for client in clients))
 
 

@@ -9,7 +9,8 @@ from typing import cast
 from coordsvc_client.chroot import join
 from coordsvc_client.client import TreeClient
 from coordsvc_client.errors import CoordError, NoNode
-from coordsvc_client.model import Event, EventKind, Node, Stat, stat_of
+from coordsvc_client.model import Event, EventKind, Node, Stat
+from coordsvc_client.records import stat_of
 from coordsvc_client.wire import codes
 
 PAUSE_S = 0.5

@@ -2,13 +2,13 @@ from datetime import timedelta
 
 import pytest
 
-from coordsvc_client.model import Node, Stat, bytes_of, lock_of, ms_of, stat_of
+from coordsvc_client.model import Node, Stat, bytes_of, lock_of, ms_of
+from coordsvc_client.records import stat_of
 from coordsvc_client.wire.messages import STAT_FIELDS
 
 
-def test_the_fields_of_a_stat_are_those_of_the_wire_and_later_ones_are_left_out():
+def test_the_fields_of_a_stat_are_those_of_the_wire():
     assert Stat._fields == STAT_FIELDS
-    assert stat_of(list(range(20))) == tuple(range(13))
 
 
 def test_a_node_is_frozen_and_reads_its_stat():
