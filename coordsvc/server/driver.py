@@ -26,7 +26,7 @@ from coordsvc.server.disk import Job, LogWriter
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog
 
-SNAPSHOT_PAUSE_S = 0.002  # between slices of a snapshot, so that requests come in between
+SNAPSHOT_PAUSE_S = 0.001  # between slices of a snapshot, so that requests come in between
 GATHERING_TURNS_MAX: Final = 8
 """So many turns in a row proposals may wait for more, if several clients are heard in each of them:
 a batch costs each follower as much as twenty entries. With 64 clients of one request each it buys

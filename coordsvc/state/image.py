@@ -29,8 +29,8 @@ from coordsvc.state.tree import Tree
 from coordsvc.state.znode import Znode
 
 MAGIC: Final = "coordsvc-state"
-ROWS_PER_CHUNK_MAX: Final = 500
-"""A chunk takes well under a millisecond to make, so that it delays nobody."""
+ROWS_PER_CHUNK_MAX: Final = 250
+"""A chunk takes less than a millisecond to make: a write may wait for one at each of its steps."""
 
 _FINGERPRINT_BYTES: Final = 16
 

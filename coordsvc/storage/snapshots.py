@@ -17,7 +17,8 @@ from coordsvc.storage.snapshot_format import Checker, Encoder, SnapshotHead, ver
 
 _NAME: Final = re.compile(r"(\d{20})-(\d{20})\.snap")
 _TMP: Final = ".tmp"
-_SYNC_EVERY_BYTES: Final = 2 * limits.MIB  # the log's syncs wait behind each of these
+_SYNC_EVERY_BYTES: Final = 512 * limits.KIB
+"""The log's syncs wait behind each of these: 5 to 9 ms when three synced 2 MiB to one disk."""
 READ_BYTES: Final = 64 * limits.KIB
 """Of a whole file at a time. Larger pieces are fresh pages of the system, each with its fault."""
 UNCACHE_BYTES: Final = limits.SNAPSHOT_CHUNK_BYTES

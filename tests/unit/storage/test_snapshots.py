@@ -106,7 +106,7 @@ def test_a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long()
     writer = store.begin(10, 1, b"")
     before = files.syncs
     for _ in range(9):
-        writer.write(bytes(limits.MIB))
+        writer.write(bytes(256 * limits.KIB))
     assert files.syncs == before + 4
     assert len(files.uncached) == 4
 
