@@ -69,7 +69,10 @@ class Membership:
 
     def info_of(self, node: NodeId) -> MemberInfo:
         """Return what is known of `node`: at least its name."""
-        return next((info for info in self.infos if info.name == node), MemberInfo(node))
+        for info in self.infos:
+            if info.name == node:
+                return info
+        return MemberInfo(node)
 
 
 @dataclass(frozen=True, slots=True)

@@ -135,6 +135,11 @@ class Members:
         """Return the membership in force, with what is known of each member."""
         return self.view_at(self._raft.membership_index)
 
+    def infos(self) -> list[MemberInfo]:
+        """Return what `view` knows of each member, at less cost: every greeting asks."""
+        membership = self._raft.membership
+        return [self._completed(membership.info_of(name)) for name in members_of(membership)]
+
     def view_at(self, revision: Index) -> MembersView:
         """Return the membership that was in force at `revision`, as far back as the log goes."""
         index, membership = self._raft.membership_at(revision)

@@ -25,7 +25,7 @@ class AddressBook:
 
     def others(self) -> list[NodeId]:
         """Return all other members; those of the options while no member is known."""
-        names = [view.info.name for view in self._members.view().members]
+        names = [info.name for info in self._members.infos()]
         return [name for name in names or self._configured if name != self._own]
 
     def peer(self, name: NodeId) -> list[Address]:
@@ -53,8 +53,7 @@ class AddressBook:
 
     def clients(self) -> list[str]:
         """Return where clients reach the members, this one first."""
-        known = [view.info for view in self._members.view().members]  # once: each greeting asks
-        known = known or [MemberInfo(name) for name in self.others()]
+        known = self._members.infos() or [MemberInfo(name) for name in self.others()]
         known.sort(key=lambda info: info.name != self._own)
         return [place for place in map(self._client_of, known) if place]
 
@@ -74,8 +73,10 @@ class AddressBook:
         return list(dict.fromkeys(place.host for place in places if place is not None))
 
     def _info_of(self, name: NodeId) -> MemberInfo:
-        views = self._members.view().members
-        return next((view.info for view in views if view.info.name == name), MemberInfo(name))
+        for info in self._members.infos():
+            if info.name == name:
+                return info
+        return MemberInfo(name)
 
     @staticmethod
     def _parsed(text: str) -> Address | None:

@@ -23,7 +23,6 @@ from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.intake import FEW_BYTES, Intake
-from coordsvc.server.keepalive import watch_over
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
@@ -320,9 +319,7 @@ class ClientSocket(asyncio.Protocol):
             transport.abort()
             return
         transport.set_write_buffer_limits(high=limits.OUTBOX_BYTES_MAX)
-        # A client with a session ends with that; one that only reads would stay for ever.
         sock = transport.get_extra_info("socket")
-        watch_over(sock, idle_s=60, interval_s=10, probes=6)
         if sock is not None and not self.secure:
             self._descriptor = sock.fileno()
         self._host = host

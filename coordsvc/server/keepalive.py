@@ -5,10 +5,8 @@ from __future__ import annotations
 import socket
 
 
-def watch_over(sock: socket.socket | None, *, idle_s: int, interval_s: int, probes: int) -> None:
+def watch_over(sock: socket.socket, *, idle_s: int, interval_s: int, probes: int) -> None:
     """End a connection from which nothing came for `idle_s`, and on no probe either."""
-    if sock is None:
-        return
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in (
         ("TCP_KEEPIDLE", idle_s),

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from coordsvc.server.descriptors import left_for_clients
+from coordsvc.server.keepalive import watch_over
 
 BACKLOG: Final = 4_096
 """Who finds it full dials again a second later at best."""
@@ -46,8 +47,14 @@ class Listeners:
 
         """
         serve = asyncio.get_running_loop().create_server
-        server = await serve(protocol, host, port, backlog=SECURE_BACKLOG if secure else BACKLOG)
+        backlog = SECURE_BACKLOG if secure else BACKLOG
+        server = await serve(protocol, host, port, backlog=backlog, start_serving=False)
         self.servers.append(server)
+        for listener in server.sockets:
+            # A client with a session ends with that; one that only reads would stay for ever.
+            # Connections inherit it: to tell each took a tenth of what it costs to let one in.
+            watch_over(listener, idle_s=60, interval_s=10, probes=6)
+        await server.start_serving()
         copies = 0 if secure else min(ACCEPTED_PER_TURN - 1, self.room // CLIENTS_PER_COPY)
         for listener in list(server.sockets) * copies:
             self._copies.append(await serve(protocol, sock=listener.dup(), backlog=BACKLOG))

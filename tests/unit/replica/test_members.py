@@ -38,6 +38,12 @@ def newcomer(name, **more):
     return MemberInfo(name, 0, f"{name}:2281", f"{name}:2181", f"{name}:8181", **more)
 
 
+def test_a_member_is_where_it_says_until_the_membership_tells():
+    members = Cluster(known=True, start=False)["b"].members
+    assert members.infos()[0].client == "a:2181"
+    assert members.infos() == [each.info for each in members.view().members]
+
+
 def test_members_learn_from_one_another_where_they_are(three):
     view = three["b"].members.view()
     assert [each.info.client for each in view.members] == ["a:2181", "b:2181", "c:2181"]

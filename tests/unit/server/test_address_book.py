@@ -1,17 +1,13 @@
 """Where members are reached."""
 
 from coordsvc.raft.messages import MemberInfo
-from coordsvc.replica.members import MembersView, MemberView
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.addresses import Address, members_of
 
 
 class Members:
     def __init__(self, *infos):
-        self.infos = infos
-
-    def view(self):
-        return MembersView(9, True, tuple(MemberView(info, True, False) for info in self.infos))
+        self.infos = lambda: list(infos)
 
 
 CONFIGURED = members_of("n1=10.0.0.1,n2=10.0.0.2:1/2/3,n9=10.0.0.9")

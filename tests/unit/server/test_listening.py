@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from socket import create_connection
+from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPIDLE, create_connection
 
 import pytest
 import uvloop
@@ -46,6 +46,24 @@ def test_a_crowd_is_accepted_in_few_turns(monkeypatch):
     turns, room = uvloop.run(accept(secure=False))
     assert turns <= COMING // ACCEPTED_PER_TURN + 2
     assert room == 10_000 - 60
+
+
+@pytest.mark.parametrize("secure", [False, True])
+def test_a_connection_inherits_that_the_kernel_watches_over_it(secure):
+    async def options_of_one():
+        listeners, accepted = Listeners(), asyncio.Queue()
+
+        class Accepted(asyncio.Protocol):
+            connection_made = staticmethod(accepted.put_nowait)
+
+        await listeners.add(Accepted, "127.0.0.1", 0, secure=secure)
+        place = listeners.servers[0].sockets[0].getsockname()
+        with contextlib.closing(listeners), create_connection(place):
+            with contextlib.closing(await accepted.get()) as transport:
+                option = transport.get_extra_info("socket").getsockopt
+                return option(SOL_SOCKET, SO_KEEPALIVE), option(IPPROTO_TCP, TCP_KEEPIDLE)
+
+    assert uvloop.run(options_of_one()) == (1, 60)
 
 
 @pytest.mark.parametrize(
