@@ -1,7 +1,7 @@
 """Stats and events, made of what the wire carries.
 
 Apart from their classes, which are for people and are never compiled: every event passes here, and
-to start the interpreter for it cost a compiled client a tenth of its time.
+to start the interpreter for it cost a compiled client a twentieth of its time.
 """
 
 from __future__ import annotations
