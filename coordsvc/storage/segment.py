@@ -39,7 +39,9 @@ _HEADER: Final = struct.Struct("<8sHB?IQQQQ12x")
 _CHECK: Final = struct.Struct("<I")
 _SUFFIX: Final = ".log"
 _DIGITS: Final = 16
-_ZEROS: Final = bytes(4096)
+PAGE_BYTES: Final = 4096
+"""The unit in which common file systems read and cache. Only speed depends on it."""
+_ZEROS: Final = bytes(PAGE_BYTES)
 _SEAL_GAP: Final = framing.ALIGNMENT  # a scan ends there, and no other record can begin so near
 SEAL_BYTES: Final = _SEAL_GAP + framing.HEADER_BYTES
 """So much at the end of a segment takes no records."""
@@ -228,6 +230,11 @@ class Active:
         """
         data = b"".join(self._pending)
         assert self.synced + len(data) == self.end
+        # A page that is begun is written to its end. The system would else read it first, while
+        # the event loop waits, if the zeros that were put there long ago have left its cache.
+        rest = -self.end % PAGE_BYTES
+        if len(data) + rest >= PAGE_BYTES and self.end + rest <= self.size:
+            data += _ZEROS[:rest]
         self._file.write_at(self.synced, data)
         return self._file.descriptor()
 

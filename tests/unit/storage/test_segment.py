@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import random
+import resource
+from unittest.mock import Mock
 
 import pytest
 
 from coordsvc.base.errors import CorruptData, DiskFull, SetupError
 from coordsvc.storage import framing, segment
+from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.segment import Active, Sealed, SegmentHeader
 from tests.sim.disk import SimFiles
 
@@ -135,6 +138,51 @@ def test_room_counts_what_is_not_written_yet():
     assert not log.has_room(9)
     log.push(framing.ENTRIES, (1, 1), b"12345678")
     assert not log.has_room(0)
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "written_to"),
+    [
+        (64, 128, 128),  # the page was begun before
+        (4104, 4200, 4200),
+        (64, 4096, 4096),
+        (4096, 4200, 8192),
+        (4000, 4104, 8192),
+        (64, 9000, 12_288),
+        (12_000, 12_400, 12_400),  # the file ends within this page, and must not grow
+    ],
+)
+def test_a_page_that_is_begun_is_written_to_its_end(start, end, written_to):
+    file = Mock(size=lambda: 13_000)
+    log = Active(file, salt=7, number=3, end=start, last_index=0)
+    log.push(framing.ENTRIES, (1, 1), b"x" * (end - start - framing.HEADER_BYTES))
+    log.write_and_sync()
+    offset, data = file.write_at.call_args.args
+    assert (offset, log.synced) == (start, end)
+    assert data[end - start - 1 :] == b"x" + bytes(written_to - end)
+
+
+def test_appends_read_nothing_from_the_disk_when_the_zeros_have_left_the_cache(tmp_path):
+    def blocks_read():
+        return resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
+
+    pages = 64
+    file = OsFiles(tmp_path).open("x", create=True)
+    file.allocate((pages + 1) * segment.PAGE_BYTES)
+    file.sync()
+    file.uncache()
+    log = Active(file, salt=7, number=3, end=64, last_index=0)
+    reads = []
+    for _ in range(pages):
+        log.push(framing.ENTRIES, (1, 1), b"x" * 3_000)
+        before = blocks_read()
+        log.write()
+        reads.append(blocks_read() > before)
+        log.synced_all()
+    file.close()
+    if not reads[0]:  # that one falls into the middle of a page
+        pytest.skip("this file system reads nothing, or does not count it")
+    assert sum(reads) < pages // 8  # not none: the program's own pages may have to be read
 
 
 def test_a_write_that_finds_no_room_can_be_made_again():
