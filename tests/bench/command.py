@@ -15,6 +15,7 @@ from typing import NoReturn
 from coordsvc.base.compiled import is_compiled
 from tests.bench import (
     against,
+    builds,
     crowds,
     failover,
     fanout,
@@ -147,11 +148,18 @@ def parser() -> argparse.ArgumentParser:
     )
     found.add_argument("--large", action="store_true", help="also a million nodes")
     found.add_argument("--stop", action="store_true", help="failover: SIGSTOP instead of SIGKILL")
-    found.add_argument(
+    others = found.add_mutually_exclusive_group()
+    others.add_argument(
         "--against", metavar="PEERS", help="compare with other services: etcd,zookeeper"
     )
+    others.add_argument(
+        "--beside",
+        metavar="TREE",
+        type=path_from_where_one_stands,
+        help="compare with another checkout of this one, in many short turns",
+    )
     found.add_argument(
-        "--awaited", action="store_true", help="with --against: our clients await calls and events"
+        "--awaited", action="store_true", help="comparisons: our clients await calls and events"
     )
     found.add_argument("--only", default="", help="tables: only rows whose name contains this")
     found.add_argument(
@@ -159,12 +167,12 @@ def parser() -> argparse.ArgumentParser:
         nargs="+",
         default=[],
         metavar="TEXT",
-        help="with --against: no rows whose name contains one of these",
+        help="with --against or --beside: no rows whose name contains one of these",
     )
     found.add_argument(
         "--out",
         type=path_from_where_one_stands,
-        help="comparisons: write OUT.json and OUT.svg",
+        help="with --against, and `zookeeper`: write OUT.json and OUT.svg",
     )
     return found
 
@@ -177,9 +185,13 @@ def _end(number: int, _frame: FrameType | None) -> NoReturn:
 def main() -> int:
     """Run what the command line asks for; return the exit code."""
     options = parser().parse_args()
-    if options.awaited and not options.against:
-        parser().error("--awaited goes with --against; of ours alone, `client` shows both ways")
-    action = SUBJECTS[options.subject][0] if not options.against else against.main
+    action = SUBJECTS[options.subject][0]
+    if options.against:
+        action = against.main
+    elif options.beside:
+        action = builds.main
+    elif options.awaited:
+        parser().error("--awaited goes with --against or --beside; `client` shows both ways")
     raise_file_limit()
     signal.signal(signal.SIGTERM, _end)
     print(describe_machine() + ("; compiled" if is_compiled() else ""), flush=True)
@@ -187,7 +199,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="coordsvc-bench-", dir=options.folder) as folder:
             options.folder = Path(folder)
             action(options)
-    except (NotDurableError, LoadError, PeersError) as error:
+    except (NotDurableError, LoadError, PeersError, builds.BuildError) as error:
         print(f"bench: {error}", file=sys.stderr)
         return 2
     return 0

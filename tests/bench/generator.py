@@ -20,13 +20,16 @@ class LoadError(Exception):
 class LoadGenerator:
     """A process that carries out one job at a time. Use as a context manager."""
 
+    def __init__(self, tree: Path = ROOT) -> None:
+        self._tree = tree
+
     def __enter__(self) -> Self:
         self._process = subprocess.Popen(
             [sys.executable, "-m", "tests.bench.load"],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
-            cwd=ROOT,
+            cwd=self._tree,
         )
         return self
 

@@ -2,8 +2,7 @@
 
 Two clusters stand side by side. One stays small, the other grows; after each step both are
 probed in turn, again and again, and the leader's CPU per write is compared, 64 outstanding on one
-connection. The machine's speed changes from second to second, so rounds are short and many, and
-each is compared with its neighbour only. The first size is the same on both: it shows the noise.
+connection. The first size is the same on both: it shows the noise.
 """
 
 from __future__ import annotations
@@ -11,7 +10,8 @@ from __future__ import annotations
 import argparse
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from operator import methodcaller
 from statistics import median
 
 from tests.bench import calm, large
@@ -19,12 +19,15 @@ from tests.bench.figures import print_table
 from tests.bench.generator import LoadGenerator
 from tests.bench.memory import TREE
 from tests.bench.nodes import Nodes
+from tests.bench.pairs import Ratio, in_turns
 from tests.bench.workloads import Loop, fill, fill_keys, renew_keys, run_loop
 
 FLAT = 1.2
 """The large cluster may spend so many times what the small one does."""
 WRITE = Loop("write", 64, 1)
 CHURN = Loop("churn", 64, 1)
+SCATTERED = Loop("write", 64, 1, scattered=(TREE, 0))
+"""Over as many nodes as a side has at the time: no cache holds a large tree."""
 WIDE = "/bench/wide{number:07d}"
 """Beside the nodes that the probe creates and deletes: all are children of one parent."""
 ROUNDS = 40
@@ -41,11 +44,13 @@ class Side:
     nodes: Nodes
     generator: LoadGenerator
     holder: LoadGenerator
+    filled: int = 0
 
     def fill(self, template: str, first: int, count: int) -> None:
         """Create nodes `first` to `count`, and behind them those that the probe writes."""
         if count > first:
             fill(self.generator, self.nodes, template, first=first, count=count)
+        self.filled = count
         renew_keys(self.generator, self.nodes)
 
     def hold(self, what: str, count: int) -> None:
@@ -62,7 +67,10 @@ class Side:
 
     def cost(self, loop: Loop, seconds: float) -> float:
         """Return the leader's CPU µs per operation in one round."""
+        if loop is SCATTERED:
+            loop = replace(loop, scattered=(TREE, self.filled))
         found = run_loop(self.generator, self.nodes, loop, seconds=seconds, warm_s=WARM_S)
+        assert not found.errors, "a request that fails is cheap"
         return found.cpu_us["leader"]
 
 
@@ -75,6 +83,8 @@ class Growth:
     counts: Sequence[int]
     grow: Callable[[Side, int, int], None]
     """Called with the side, the present count and the one to reach."""
+    at_last: Sequence[tuple[str, Loop]] = ()
+    """What else is probed at the largest size, each with its subject."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,21 +97,9 @@ class Step:
     """Per round, CPU µs of the small and of the large cluster."""
 
     @property
-    def ratios(self) -> list[float]:
-        """Return how many times more a write cost than beside the smallest size, in order."""
-        return sorted(large_us / small_us for small_us, large_us in self.pairs)
-
-    @property
-    def bounds(self) -> tuple[float, float]:
-        """Return between which ratios their true median lies, about 95 times in 100 (sign test)."""
-        ratios = self.ratios
-        beyond = max(0, int(len(ratios) / 2 - len(ratios) ** 0.5))
-        return ratios[beyond], ratios[-1 - beyond]
-
-    @property
     def verdict(self) -> str:
         """Return what the table says: ratios on both sides of the bound prove nothing."""
-        low, high = self.bounds
+        _, low, high = Ratio.of(self.pairs)
         if high <= FLAT:
             return "flat"
         return "not flat" if low > FLAT else "noisy"
@@ -111,7 +109,13 @@ def growths(*, a_million: bool) -> list[Growth]:
     """Return everything that is made to grow."""
     nodes = [1_000, 10_000, 100_000] + [1_000_000] * a_million
     return [
-        Growth("nodes", WRITE, nodes, lambda side, now, to: side.fill(TREE, now, to)),
+        Growth(
+            "nodes",
+            WRITE,
+            nodes,
+            lambda side, now, to: side.fill(TREE, now, to),
+            [("nodes, any of them written", SCATTERED), ("nodes, one comes or goes", CHURN)],
+        ),
         Growth(
             "children of one parent",
             CHURN,
@@ -145,13 +149,10 @@ def measure(
         now = count
         for side in (small, large):
             side.settle()
-        pairs = []
-        for number in range(rounds):
-            order = -1 if number % 2 else 1
-            costs = [side.cost(growth.loop, seconds) for side in (small, large)[::order]]
-            small_us, large_us = costs[::order]
-            pairs.append((small_us, large_us))
-        yield Step(growth.subject, count, pairs)
+        more = growth.at_last if count == growth.counts[-1] else ()
+        for subject, loop in ((growth.subject, growth.loop), *more):
+            cost = methodcaller("cost", loop, seconds)
+            yield Step(subject, count, in_turns(cost, small, large, rounds=rounds))
         print(f"  {growth.subject}: {count:,}", flush=True)
 
 
@@ -176,8 +177,7 @@ def main(options: argparse.Namespace) -> None:
                 step.subject,
                 f"{step.count:,}",
                 *(f"{median(costs):.2f}" for costs in zip(*step.pairs, strict=True)),
-                f"{median(step.ratios):.2f}",
-                "{:.2f} to {:.2f}".format(*step.bounds),
+                *Ratio.of(step.pairs).cells,
                 step.verdict,
             ]
             for step in steps

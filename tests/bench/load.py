@@ -11,10 +11,11 @@ import asyncio
 import itertools
 import json
 import os
+import random
 import sys
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 
 import uvloop
 
@@ -31,6 +32,8 @@ from tests.bench.tally import Tally
 from tests.bench.throng import Throng
 
 FILL_WINDOW = 512
+SCATTERED = 100_000
+"""Paths that are drawn for one round: more than it gets to."""
 ATTEMPT_S = 2.0
 ATTEMPT_PAUSE_S = 0.01
 STEADY_PAUSE_S = 0.005
@@ -105,6 +108,8 @@ class Generator:
         outstanding = int(str(job["outstanding"]))
         clients = await self.clients(_addresses(job), int(str(job["connections"])))
         run = Run(job)
+        if "template" in job:
+            run.paths = list(_paths(job, random.choices(_numbers(job), k=SCATTERED)))
         askers = [clients[number % len(clients)] for number in range(outstanding)]
         ended = _begin(run, askers, str(job["workload"]), awaited=bool(job["awaited"]))
         await asyncio.sleep(float(str(job["warm_s"])))
@@ -315,9 +320,13 @@ def _addresses(job: Json, name: str = "addresses") -> list[str]:
     return found
 
 
-def _paths(job: Json) -> Iterator[str]:
+def _numbers(job: Json) -> range:
+    return range(int(str(job["first"])), int(str(job["last"])))
+
+
+def _paths(job: Json, numbers: Sequence[int] = ()) -> Iterator[str]:
     template, fan = str(job["template"]), int(str(job["fan"]))
-    for number in range(int(str(job["first"])), int(str(job["last"]))):
+    for number in numbers or _numbers(job):
         yield template.format(number=number, branch=number // fan)
 
 

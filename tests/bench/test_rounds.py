@@ -15,16 +15,18 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
-from coordsvc_client import connect
+from coordsvc_client import connect, sync
 from tests.bench import (
     against,
     alone,
+    builds,
     calm,
     fanout,
     growth,
     load,
     machine,
     peers,
+    proc,
     report,
     watchers,
     workloads,
@@ -34,9 +36,10 @@ from tests.bench.command import main, parser
 from tests.bench.comparison import OURS
 from tests.bench.driven import PeersError
 from tests.bench.figures import Measure
-from tests.bench.generator import LoadGenerator
+from tests.bench.generator import ROOT, LoadGenerator
 from tests.bench.goals import FANOUT_ROWS, Load
 from tests.bench.load import Generator
+from tests.bench.memory import TREE
 from tests.bench.nodes import Nodes
 from tests.bench.tally import Tally
 
@@ -231,9 +234,30 @@ def test_the_small_and_the_large_cluster_go_first_in_turn() -> None:
     both = Mock(**{"small.cost.return_value": 10, "large.cost.return_value": 15})
     grown = growth.Growth("nodes", growth.WRITE, [1], Mock())
     (step,) = growth.measure(grown, both.small, both.large, parser().parse_args(["--rounds", "2"]))
-    assert step.ratios == [1.5, 1.5]
+    assert step.pairs == [(10, 15), (10, 15)]
     probes = [name for name, *_ in both.mock_calls if name.endswith("cost")]
     assert probes == ["small.cost", "large.cost", "large.cost", "small.cost"]
+
+
+def test_the_largest_tree_is_probed_in_more_ways() -> None:
+    side = Mock(cost=lambda loop, _seconds: 2 if loop is growth.CHURN else 1)
+    grown = growth.Growth("nodes", growth.WRITE, [1, 9], Mock(), [("churn", growth.CHURN)])
+    assert list(growth.measure(grown, side, side, parser().parse_args(["--rounds", "1"]))) == [
+        growth.Step("nodes", 1, [(1, 1)]),
+        growth.Step("nodes", 9, [(1, 1)]),
+        growth.Step("churn", 9, [(2, 2)]),
+    ]
+
+
+@pytest.mark.slow
+def test_scattered_writes_go_to_the_tree_that_was_grown(tmp_path: Path) -> None:
+    if not proc.disk_of(tmp_path).keeps:
+        pytest.skip("temporary files are not on a disk")
+    with builds.running(ROOT, tmp_path) as build, sync.connect(build.nodes.endpoints) as client:
+        side = growth.Side(build.nodes, build.generator, Mock())
+        side.fill(TREE, 0, 3)
+        side.cost(growth.SCATTERED, 0.2)
+        assert all(client.get(TREE.format(branch=0, number=n)).stat.version for n in range(3))
 
 
 def test_a_peer_is_not_measured_before_its_sessions_are_open(

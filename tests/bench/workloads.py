@@ -39,6 +39,8 @@ class Loop:
     awaited: bool = False
     """Whether tasks await the client's methods; else callbacks ask through `submit`."""
     value_bytes: int = VALUE_BYTES
+    scattered: tuple[str, int] | None = None
+    """Template and count of a `fill`: its nodes are asked for at random, in place of the keys."""
 
     @property
     def title(self) -> str:
@@ -128,6 +130,10 @@ def run_loop(
         NotDurableError: the nodes have not synced what they acknowledged.
 
     """
+    tree: Json = {}
+    if loop.scattered is not None:
+        template, count = loop.scattered
+        tree = {"template": template, "first": 0, "last": count, "fan": KEYS}
     before = nodes.syncs()
     answer = generator.run(
         "loop",
@@ -141,6 +147,7 @@ def run_loop(
         keys=min(KEYS, TREE_BYTES_MAX // loop.value_bytes),
         value_bytes=loop.value_bytes,
         pids=nodes.roles(),
+        **tree,
     )
     requests = REQUESTS_PER_OPERATION.get(loop.workload, 0)
     if requests:
