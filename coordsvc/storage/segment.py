@@ -228,13 +228,13 @@ class Active:
             DiskFull, DiskFailed: as `write_and_sync`.
 
         """
-        data = b"".join(self._pending)
-        assert self.synced + len(data) == self.end
         # A page that is begun is written to its end. The system would else read it first, while
         # the event loop waits, if the zeros that were put there long ago have left its cache.
         rest = -self.end % PAGE_BYTES
-        if len(data) + rest >= PAGE_BYTES and self.end + rest <= self.size:
-            data += _ZEROS[:rest]
+        if not self.synced + PAGE_BYTES <= self.end + rest <= self.size:
+            rest = 0
+        data = b"".join([*self._pending, _ZEROS[:rest]])
+        assert self.synced + len(data) == self.end + rest
         self._file.write_at(self.synced, data)
         return self._file.descriptor()
 
