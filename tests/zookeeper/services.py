@@ -56,8 +56,8 @@ def options(folder: Path) -> tuple[str, ...]:
 class Ours:
     """Three nodes of ours."""
 
-    def __init__(self, folder: Path, *more_options: str) -> None:
-        self.cluster = Cluster(folder, options=(*options(folder), *more_options))
+    def __init__(self, folder: Path) -> None:
+        self.cluster = Cluster(folder, options=options(folder))
         self._killed: list[str] = []
 
     def __enter__(self) -> Self:

@@ -251,12 +251,8 @@ def test_every_recipe_goes_on_when_the_leader_dies(service, path):
 def test_who_writes_faster_than_is_decided_is_slowed_down_and_stays_connected(tmp_path):
     """Four times what a node takes, all at one. (The heap of our ZooKeepers is too small.)"""
     value = bytes(limits.PROPOSALS_BYTES_MAX // 256)
-    patient = Ours(tmp_path, "--zookeeper-timeout-max-ms", "40000")
-    with patient as service, contextlib.ExitStack() as stack:
-        # A ping is answered behind the writes before it, and kazoo waits a third of its session's
-        # timeout for that: with the usual ten seconds this would test the speed of the disk.
-        writers = [stack.enter_context(clients(service, 1, timeout=40))[0] for _ in range(16)]
-        assert "to=40000" in writers[0].command(b"cons")
+    with Ours(tmp_path) as service, contextlib.ExitStack() as stack:
+        writers = [stack.enter_context(clients(service, 1))[0] for _ in range(16)]
         writers[0].create("/x")
         asked = [[each.set_async("/x", value) for _ in range(64)] for each in writers]
         versions = [[write.get(timeout=60).version for write in own] for own in asked]
