@@ -26,6 +26,7 @@ from coordsvc.server.intake import FEW_BYTES, Intake
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
+from coordsvc.server.socket_options import bound_unread
 from coordsvc.server.tls import name_of, taken_from, write_in_records
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
@@ -382,6 +383,8 @@ class ClientSocket(asyncio.Protocol):
                 return None
         shown = self._shown_by_certificate(transport)
         if language == ZOOKEEPER:
+            if (sock := transport.get_extra_info("socket")) is not None:
+                bound_unread(sock)
             conversation: Conversation = ZooKeeperConversation(port.zookeeper, self._address, shown)
         else:
             conversation = NativeConversation(port.hall, self._address, shown)

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from coordsvc.server.descriptors import left_for_clients
-from coordsvc.server.keepalive import watch_over
+from coordsvc.server.socket_options import watch_over
 
 BACKLOG: Final = 4_096
 """Who finds it full dials again a second later at best."""

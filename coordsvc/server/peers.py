@@ -25,8 +25,8 @@ from coordsvc.server.address_book import AddressBook
 from coordsvc.server.addresses import Address
 from coordsvc.server.descriptors import high_copy
 from coordsvc.server.driver import Driver, monotonic_ms
-from coordsvc.server.keepalive import watch_over
 from coordsvc.server.peer_tls import PeerTls
+from coordsvc.server.socket_options import watch_over
 from coordsvc.server.tls import SHUTDOWN_S, taken_from
 from coordsvc_client.resolver import Resolver
 

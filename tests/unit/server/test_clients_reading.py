@@ -1,11 +1,12 @@
 """When a connection is read, and how much of it at a time."""
 
 import asyncio
+from socket import SO_RCVBUF, SOL_SOCKET
 from unittest.mock import Mock
 
 import pytest
 
-from coordsvc.server import intake
+from coordsvc.server import intake, socket_options
 from coordsvc.server.clients import ClientSocket
 from coordsvc_client.wire.framing import frame_of
 from tests.unit.server import test_clients
@@ -151,4 +152,20 @@ async def test_a_zookeeper_client_that_reads_slowly_is_heard(port, greeting, hea
     socket.resume_writing()
     async with asyncio.timeout(5):
         assert await reader.readexactly(4) == b"ping"
+    writer.close()
+
+
+@pytest.mark.parametrize(("greeting", "is_bound"), [(b"X", False), (bytes(5), True)])
+async def test_the_kernel_holds_little_of_a_zookeeper_client_however_fast_it_has_sent(
+    port, monkeypatch, greeting, is_bound
+):
+    monkeypatch.setattr(socket_options, "UNREAD_BYTES", 40_000)  # less than any system begins with
+    reader, writer = await dial(port)
+    async with asyncio.timeout(10):
+        for data in (greeting, bytes(1_000_000)):
+            writer.write(data)
+            await reader.readexactly(len(data))
+    (socket,) = port.sockets
+    room = socket._transport.get_extra_info("socket").getsockopt(SOL_SOCKET, SO_RCVBUF)
+    assert (room <= 2 * 40_000) is is_bound
     writer.close()

@@ -1,6 +1,6 @@
 import socket
 
-from coordsvc.server.keepalive import watch_over
+from coordsvc.server.socket_options import bound_unread, watch_over
 
 
 def test_the_kernel_is_told_how_patient_to_be():
@@ -9,3 +9,9 @@ def test_the_kernel_is_told_how_patient_to_be():
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) == 1
         options = (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT)
         assert [sock.getsockopt(socket.IPPROTO_TCP, each) for each in options] == [7, 3, 4]
+
+
+def test_it_is_no_error_to_bound_what_is_gone():
+    sock = socket.socket()
+    sock.close()
+    bound_unread(sock)

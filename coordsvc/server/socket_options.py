@@ -1,0 +1,35 @@
+"""What the kernel is told about a connection: how long to wait for it, how much to hold of it."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from typing import Final
+
+from coordsvc.base import limits
+
+UNREAD_BYTES: Final = 256 * limits.KIB
+"""Linux makes up to twice this of it. It is also the most that a client sends in a round trip."""
+
+
+def watch_over(sock: socket.socket, *, idle_s: int, interval_s: int, probes: int) -> None:
+    """End a connection from which nothing came for `idle_s`, and on no probe either."""
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in (
+        ("TCP_KEEPIDLE", idle_s),
+        ("TCP_KEEPINTVL", interval_s),
+        ("TCP_KEEPCNT", probes),
+    ):
+        option = getattr(socket, name, None)  # not on every platform
+        if option is not None:
+            sock.setsockopt(socket.IPPROTO_TCP, option, value)
+
+
+def bound_unread(sock: socket.socket) -> None:
+    """Have a client that is throttled feel it soon; to be called before it has sent much.
+
+    Linux would take up to 32 MB of it. The client then thinks all is sent, pings, and gives up
+    while the ping waits behind all that.
+    """
+    with suppress(OSError):  # it is gone, which its transport finds out
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, UNREAD_BYTES)
