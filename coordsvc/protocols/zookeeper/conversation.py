@@ -165,7 +165,8 @@ class ZooKeeperConversation(Connection):
         if self._read_only and op in readonly.REFUSED:
             return self._refuse(xid, op)
         is_write = op in WRITES
-        weight = weight_of(len(frame), line.ahead_bytes) if is_write else 0
+        desk = self._replica.desk
+        weight = weight_of(len(frame), line.ahead_bytes, desk.pending_bytes) if is_write else 0
         must_wait = (
             not line.takes_writes or (weight > 0 and hall.throttle.holds_back(self, weight))
             if is_write

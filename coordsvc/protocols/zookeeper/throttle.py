@@ -18,12 +18,21 @@ from coordsvc.replica.waiting import SMALL_BYTES
 
 PASSING_BYTES: Final = 2 * limits.KIB
 """A small write behind no more than this of its own connection does not wait: a lock, a release."""
+CROWDED_BYTES: Final = 24 * limits.MIB
+"""With more undecided only tiny writes pass: the small ones of thousands would fill the replica."""
+TINY_BYTES: Final = 512
+"""With what is before it. So much of each connection fits beside that and the throttle's room."""
 TURN_BYTES: Final = 16 * limits.KIB
 """Who has begun so much in its turn goes behind the others."""
 
 
-def weight_of(size: int, ahead_bytes: int) -> int:
-    """Return the room that a write takes. One that passes takes none, or many would leave none."""
+def weight_of(size: int, ahead_bytes: int, pending_bytes: int) -> int:
+    """Return the room that a write takes. One that passes takes none, or many would leave none.
+
+    `ahead_bytes` are in line at its connection, `pending_bytes` undecided at the whole replica.
+    """
+    if pending_bytes > CROWDED_BYTES:
+        return 0 if size + ahead_bytes <= TINY_BYTES else size
     return 0 if size <= SMALL_BYTES and ahead_bytes <= PASSING_BYTES else size
 
 

@@ -4,11 +4,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc.protocols.zookeeper import numbers, records
+from coordsvc.base import limits
+from coordsvc.protocols.zookeeper import numbers, records, throttle
 from coordsvc.protocols.zookeeper.connection import THROTTLED_BYTES_MAX
 from coordsvc.protocols.zookeeper.throttle import PASSING_BYTES, Throttle
 from coordsvc.replica.desk import TOUCH_MS
 from coordsvc.replica.waiting import SMALL_BYTES
+from coordsvc.server.clients import CONNECTIONS_MAX
 from tests.unit.protocols.zookeeper.conftest import Answer
 
 READ = records.pack_path_watch("/x", False)
@@ -83,6 +85,29 @@ def test_those_that_pass_leave_the_room_to_who_waits(house, guests):
     write(guests[2], 100)
     house.hall.throttle.go_on(house.now)
     assert begun(guests) == [0, 1, 1]
+
+
+def test_small_writes_of_many_wait_before_they_fill_the_replica_and_a_tiny_one_passes(
+    house, guests, monkeypatch
+):
+    crowd = [house.guest() for _ in range(10)]
+    monkeypatch.setattr(throttle, "CROWDED_BYTES", 15_000)
+    monkeypatch.setattr(limits, "PASSED_ON_BYTES_MAX", 20_000)
+    monkeypatch.setattr(limits, "PROPOSALS_BYTES_MAX", 50_000)
+    for guest in crowd:
+        write(guest, 10_000)
+    for _ in range(2):
+        write(guests[0], throttle.TINY_BYTES // 2)
+    assert (sum(begun(crowd)), begun(guests)[0]) == (3, 1)
+    drain(house)
+    house.pass_time(100)
+    assert [len(versions(guest)) for guest in crowd] == [1] * 10
+    assert house.hall.throttle.room == 1
+
+
+def test_all_that_is_let_through_leaves_a_replica_room_for_a_long_write():
+    passing = throttle.CROWDED_BYTES + CONNECTIONS_MAX * throttle.TINY_BYTES
+    assert passing + Throttle().room + limits.FRAME_BYTES_MAX < limits.PROPOSALS_BYTES_MAX * 7 // 8
 
 
 def test_much_room_at_once_is_shared(house, guests):
