@@ -9,6 +9,7 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final, TypeAlias, TypeVar, cast
 
 from coordsvc.base import limits
@@ -27,7 +28,7 @@ from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
 from coordsvc.server.socket_options import bound_unread
-from coordsvc.server.tls import name_of, taken_from, write_in_records
+from coordsvc.server.tls import Stranger, name_of, write_in_records
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
 
@@ -103,7 +104,7 @@ class ClientPort:
 
         """
         await self._listeners.add(
-            lambda: ClientSocket(self) if tls is None else Stranger(self, tls()),
+            lambda: ClientSocket(self) if tls is None else Stranger(partial(self._meet, tls())),
             host,
             port,
             secure=tls is not None,
@@ -116,6 +117,17 @@ class ClientPort:
     def is_full(self) -> bool:
         """Whether there is no room for another connection."""
         return len(self.sockets) + len(self.strangers) >= self.connections_max
+
+    def _meet(self, tls: ssl.SSLContext, own: socket.socket, host: str) -> None:
+        """Count a stranger, and begin to agree with it on a key."""
+        if self.is_full or not self.admit(host):
+            own.close()
+            return
+        client = ClientSocket(self, secure=True)
+        self.strangers[client] = host
+        task = self._loop.create_task(self.agree(client, own, tls))
+        self.agreeing.add(task)
+        task.add_done_callback(self.agreeing.discard)
 
     async def agree(self, client: ClientSocket, own: socket.socket, tls: ssl.SSLContext) -> None:
         """Agree with a stranger on a key; from then on it is like any other client."""
@@ -250,31 +262,6 @@ class ClientPort:
         if self._together is not None:
             self._together.close()
             self._together = None
-
-
-class Stranger(asyncio.Protocol):
-    """A connection to the port for TLS, until somebody takes care of it."""
-
-    def __init__(self, port: ClientPort, tls: ssl.SSLContext) -> None:
-        self._port = port
-        self._tls = tls
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Count it, and agree with it on a key."""
-        port = self._port
-        peer = transport.get_extra_info("peername")
-        host = peer[0] if peer else ""
-        own = taken_from(transport)
-        if own is None:
-            return
-        if port.is_full or not port.admit(host):
-            own.close()
-            return
-        client = ClientSocket(port, secure=True)
-        port.strangers[client] = host
-        task = asyncio.get_running_loop().create_task(port.agree(client, own, self._tls))
-        port.agreeing.add(task)
-        task.add_done_callback(port.agreeing.discard)
 
 
 class ClientSocket(asyncio.Protocol):

@@ -6,7 +6,7 @@ import asyncio
 import os
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias, cast
@@ -173,6 +173,21 @@ def taken_from(transport: asyncio.BaseTransport) -> socket.socket | None:
         own = socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno()))
     cast("asyncio.Transport", transport).abort()
     return own
+
+
+class Stranger(asyncio.Protocol):
+    """A connection to a port for TLS, until somebody takes care of it."""
+
+    def __init__(self, meet: Callable[[socket.socket, str], None]) -> None:
+        """Prepare to give its socket to `meet`, with the host that it comes from."""
+        self._meet = meet
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Hand it over."""
+        peer = transport.get_extra_info("peername")
+        own = taken_from(transport)
+        if own is not None:
+            self._meet(own, peer[0] if peer else "")
 
 
 async def first_byte(own: socket.socket) -> bytes:

@@ -19,7 +19,7 @@ from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
 from coordsvc.server.handshakes import Handshakes
-from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, first_byte, taken_from
+from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
 
 CONNECTIONS_MAX: Final = 48
 """At all HTTP ports of a node together."""
@@ -132,7 +132,9 @@ class Door:
         def meet() -> asyncio.BaseProtocol:
             if not self._has_room():
                 return _Refused()
-            return server() if tls is None else _Stranger(lambda own: self._meet(own, server, tls))
+            return (
+                server() if tls is None else Stranger(lambda own, _: self._meet(own, server, tls))
+            )
 
         return meet
 
@@ -210,18 +212,6 @@ async def _shake_hands(
         if handler.transport is None:  # nobody else tells it, and it and its parser keep each other
             handler.connection_lost(None)
         raise
-
-
-class _Stranger(asyncio.Protocol):
-    """A connection to a port for TLS, until somebody takes care of it."""
-
-    def __init__(self, meet: Callable[[socket.socket], None]) -> None:
-        self._meet = meet
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        own = taken_from(transport)
-        if own is not None:
-            self._meet(own)
 
 
 class _Refused(asyncio.Protocol):
