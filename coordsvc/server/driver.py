@@ -12,10 +12,12 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Protocol
 
+from coordsvc.base import limits
 from coordsvc.base.errors import CoordsvcError, CorruptData, DiskFull, Fatal, Refused
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes
+from coordsvc.replica.applying import PUT_OFF_MAX
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
@@ -23,6 +25,7 @@ from coordsvc.replica.vault import SnapshotGoneError, Vault
 from coordsvc.server.allocator import trimmer
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk import Job, LogWriter
+from coordsvc.state.image import Capture
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog
 
@@ -31,6 +34,16 @@ GATHERING_TURNS_MAX: Final = 8
 """So many turns in a row proposals may wait for more, if several clients are heard in each of them:
 a batch costs each follower as much as twenty entries. With 64 clients of one request each it buys
 5 % of the writes, with 1,000 some 10 %."""
+KEPT_WAITING_MS: Final = 10
+"""Entries that have waited so long for their turn get several in a row; very many do sooner."""
+MAKING_UP_FACTOR: Final = 4
+"""… for up to so many times as long as they have waited,"""
+MAKING_UP_SHARE: Final = 8
+"""… and such a share of the election timeout: the sockets are not looked at meanwhile."""
+MAKING_UP_BYTES: Final = 2 * limits.MIB
+"""… or until so much was sent to clients: more would pile up, as if they did not read."""
+SNAPSHOT_LATE_MS: Final = 20
+"""A slice of a snapshot that clients have held up for so long may take half of this."""
 LATE_MS: Final = 50
 """A timer that is so late was held up, and others may have spoken meanwhile."""
 LISTEN_S: Final = 0.001
@@ -53,6 +66,21 @@ def monotonic_ms() -> Millis:
 def wall_ms() -> Millis:
     """Return milliseconds since 1970."""
     return _wall_ns() // 1_000_000
+
+
+def next_slice(capture: Capture, paused_at: Millis) -> bytes:
+    """Return the next chunk of a snapshot, several after a long pause; nothing at its end.
+
+    With one in every few rounds of a busy loop it would take minutes, while the log grows.
+    """
+    now = monotonic_ms()
+    until = now + SNAPSHOT_LATE_MS // 2 if now - paused_at >= SNAPSHOT_LATE_MS else 0
+    chunks: list[bytes] = []
+    while (chunk := capture.next_chunk()) is not None:
+        chunks.append(chunk)
+        if monotonic_ms() >= until:
+            break
+    return b"".join(chunks)
 
 
 class Sender(Protocol):
@@ -93,6 +121,8 @@ class Driver:
         self.heard = 0
         """How often clients have sent something that wants a turn, since the last one."""
         self._gathering_turns = 0
+        self._left_at: Millis = 0
+        """When the last turn ended, if it left work over; else 0."""
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at: Millis = 0
         self._listening = False
@@ -130,11 +160,30 @@ class Driver:
         if self.stopped:
             return
         try:
-            self._take_turn(monotonic_ms())
+            now, left_at = monotonic_ms(), self._left_at
+            self._take_turn(now)
+            if left_at and now > left_at:
+                self._make_up(now - left_at)
         except Exception as error:  # noqa: BLE001 - what is half done must not be built on
             self.fail(error)
 
+    def _make_up(self, waited_ms: Millis) -> None:
+        """Go on applying, since clients have had the loop for `waited_ms` while entries were left.
+
+        With one turn in each round of the loop, a follower whose clients read much would fall ever
+        further behind the leader, until it has to send all of them away.
+        """
+        replica = self.replica
+        if waited_ms < KEPT_WAITING_MS and replica.decided - replica.applied <= PUT_OFF_MAX:
+            return
+        longest_ms = replica.settings.raft.election_ms // MAKING_UP_SHARE
+        until = self._left_at + min(MAKING_UP_FACTOR * waited_ms, longest_ms)
+        enough = self.counters.bytes_out + MAKING_UP_BYTES
+        while 0 < self._left_at < until and self.counters.bytes_out < enough and not self.stopped:
+            self._take_turn(self._left_at)
+
     def _take_turn(self, now: Millis) -> None:
+        self._left_at = 0
         self._carry_out(self.replica.take_effects(now, wall_ms(), self._is_gathering()))
         if self.replica.catch_up(now):
             self.schedule()
@@ -142,6 +191,7 @@ class Driver:
         deadline = self.replica.deadline()
         if deadline <= now:
             self.replica.wake(now)  # the timer does not run while turn follows turn
+            self._left_at = monotonic_ms()
             self.schedule()
         elif self._timer is None or deadline < self._timer_at:
             self._arm(deadline, now)
@@ -250,13 +300,15 @@ class Driver:
             writer = await run(
                 self._snapshots, lambda: self._vault.begin(job.meta, version=job.capture.version)
             )
-            while (chunk := job.capture.next_chunk()) is not None:
+            paused_at = monotonic_ms()
+            while chunk := next_slice(job.capture, paused_at):
                 if compaction.overtaken:
                     job.capture.abandon()
                     await run(self._snapshots, writer.abort)
                     compaction.given_up()
                     return
                 await run(self._snapshots, writer.write, chunk)
+                paused_at = monotonic_ms()
                 await asyncio.sleep(SNAPSHOT_PAUSE_S)
             file = await run(self._snapshots, writer.commit)
         except DiskFull as error:

@@ -15,9 +15,11 @@ from coordsvc.base.errors import CorruptData
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
 from coordsvc.raft.messages import Membership, SnapshotMeta
+from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.codec import internal_command
 from coordsvc.replica.compaction import Compaction, CompactionSettings
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot, Write
+from coordsvc.replica.settings import ReplicaSettings
 from coordsvc.replica.vault import Vault
 from coordsvc.server import driver
 from coordsvc.server.counters import Counters
@@ -47,7 +49,8 @@ class ScriptedReplica:
         self.told = []
         self.due = NEVER
         self.error = None
-        self.turns = 0
+        self.turns = self.applied = self.decided = 0
+        self.settings = ReplicaSettings(RaftSettings(), CompactionSettings())
         self.gathered = []
         self.is_quiet = False
         self.leading = False
