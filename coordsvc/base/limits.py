@@ -80,6 +80,7 @@ BATCH_BYTES_MAX: Final = 1 * MIB  # of one write to the log
 PROPOSALS_BYTES_MAX: Final = 64 * MIB  # not yet committed; beyond it writes are refused
 UNTHROTTLED_BYTES_MAX: Final = 16 * MIB  # of those, of ZooKeeper clients; more is not read yet
 PASSED_ON_BYTES_MAX = 2 * MIB  # of those, at the leader or on the way to it; the rest wait
+PASSED_ON_COMMANDS_MAX = 4_096  # likewise: so many bytes of tiny ones take seconds to apply
 PEER_FRAME_BYTES_MAX: Final = 16 * MIB
 SNAPSHOT_CHUNK_BYTES = 256 * KIB
 

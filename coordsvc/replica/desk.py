@@ -32,6 +32,7 @@ class Desk:
     __slots__ = (
         "_once",
         "_opening",
+        "_pending",
         "_tags",
         "_waiting",
         "administered",
@@ -51,12 +52,14 @@ class Desk:
         """Commands to propose or to forward in this turn."""
         self.pending_bytes = 0
         """Of all commands that wait to be seen in the log."""
+        self._pending = 0
+        """How many they are."""
         self.served: tuple[NodeId | None, Term] = (None, 0)
         """The leader, and its term, to whom all of them went; it may be doubted since."""
         self.tellings = 0
         """How often all were told who leads: while it stands, they are told the same."""
         self._waiting = WaitingCommands()
-        """Those for which there is no room: `limits.PASSED_ON_BYTES_MAX` and more is on the way."""
+        """Those for which there is no room: one of `limits.PASSED_ON_*_MAX` is reached."""
         self.touched: dict[SessionId, None] = {}
         """Sessions heard from since the leader was last told."""
         self._opening: dict[int, tuple[Client, bytes]] = {}
@@ -74,7 +77,10 @@ class Desk:
         eighth of the room is for small commands only.
         """
         pending_bytes = self.pending_bytes + len(command)
-        is_room = pending_bytes <= limits.PASSED_ON_BYTES_MAX
+        is_room = (
+            pending_bytes <= limits.PASSED_ON_BYTES_MAX
+            and self._pending < limits.PASSED_ON_COMMANDS_MAX
+        )
         if not is_room:
             share = 8 if len(command) <= SMALL_BYTES else 7
             if pending_bytes > limits.PROPOSALS_BYTES_MAX * share // 8:
@@ -82,6 +88,7 @@ class Desk:
             is_room = self._waiting.may_go_ahead(client, command)
         client.pending[serial] = command
         self.pending_bytes = pending_bytes
+        self._pending += 1
         if is_room:
             self.outgoing.append(command)
         else:
@@ -92,7 +99,11 @@ class Desk:
     def _release(self) -> None:
         """Let go on what there is room for: all else between members waits behind what is sent."""
         waiting = self._waiting
-        while waiting.bytes and self.pending_bytes - waiting.bytes < limits.PASSED_ON_BYTES_MAX:
+        while (
+            waiting.bytes
+            and self.pending_bytes - waiting.bytes < limits.PASSED_ON_BYTES_MAX
+            and self._pending - waiting.count < limits.PASSED_ON_COMMANDS_MAX
+        ):
             self.outgoing.append(waiting.take())
 
     def open(self, client: Client, tag: int, command: bytes) -> None:
@@ -173,6 +184,7 @@ class Desk:
                 command = client.pending.pop(applied.serial, None)
                 if command is not None:
                     self.pending_bytes -= len(command)
+                    self._pending -= 1
                     if self._waiting.bytes:
                         self._release()
                     client.decided(applied)
@@ -231,6 +243,7 @@ class Desk:
 
     def _forget_pending(self, client: Client) -> None:
         self.pending_bytes -= sum(map(len, client.pending.values()))
+        self._pending -= len(client.pending)
         client.pending.clear()
         if self._waiting.bytes:
             self._waiting.forget(client)
@@ -238,8 +251,4 @@ class Desk:
 
     def pending_count(self) -> int:
         """Return how many commands wait for their answer here."""
-        return (
-            len(self._opening)
-            + len(self.administered)
-            + sum(len(client.pending) for client in self.attached.values())
-        )
+        return len(self._opening) + len(self.administered) + self._pending

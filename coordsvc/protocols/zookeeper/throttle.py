@@ -44,7 +44,7 @@ class Writer(Asker, Protocol):
 
 
 class Throttle:
-    """How much more may be begun, and who waits. Native writes do not count: none starves these."""
+    """How much more may be begun, and who waits. Native writes take none of this room."""
 
     __slots__ = ("_due", "_due_bytes", "_vouch_at", "room", "waiting")
 

@@ -189,6 +189,24 @@ def test_large_commands_wait_here_while_much_is_on_its_way(desk, caller, monkeyp
     assert desk.take_outgoing() == [b"larger than the bound"]
 
 
+def test_no_more_than_so_many_are_on_their_way_however_small(desk, caller, monkeypatch):
+    monkeypatch.setattr(limits, "PASSED_ON_COMMANDS_MAX", 2)
+    other = Caller(8)
+    desk.attach(other, 8)
+    for serial in range(1, 8):
+        desk.submit(caller, serial, b"%d" % serial)
+    assert desk.take_outgoing() == [b"1", b"2", b"3", b"4"], "as many again go ahead"
+    for serial, command in enumerate((b"a", b"b", b"c"), 1):
+        desk.submit(other, serial, command)
+    for serial in (1, 2, 3):
+        desk.decided(outcome(7, serial))
+    assert desk.take_outgoing() == [b"5"]
+    desk.resubmit()
+    assert desk.take_outgoing() == [b"4", b"a"]
+    desk.leave(caller)
+    assert (desk.take_outgoing(), desk.pending_count()) == ([b"b"], 3)
+
+
 def test_a_leader_that_was_only_doubted_is_not_sent_everything_again(desk, caller):
     desk.serve("a", 1)
     desk.submit(caller, 1, b"one")
