@@ -400,6 +400,12 @@ class ClientSocket(asyncio.Protocol):
         self._held = is_so
         self._read_or_not()
 
+    def show_life(self) -> None:
+        """The intake still holds bytes. ZooKeeper's protocol has no word that means nothing."""
+        if isinstance(self._conversation, NativeConversation):
+            self._conversation.show_life()
+            self._driver.schedule()
+
     def _read_or_not(self) -> None:
         transport = self._transport
         if transport is None or transport.is_closing():

@@ -29,6 +29,8 @@ LAP_MS: Final = 100
 """Who is through before its part of this gets another portion."""
 SHARE_MS: Final = 20
 """No turn is begun later than this after the first of its queue in a round of the loop."""
+SIGN_OF_LIFE_MS: Final = 250
+"""So often all who wait hear something: our client looks for another server after a second."""
 
 
 def _clock_ms() -> float:
@@ -50,6 +52,9 @@ class Source(Protocol):
 
     def hold(self, is_so: bool) -> None:
         """Read no more for now, and pass on here what comes all the same; or read again."""
+
+    def show_life(self) -> None:
+        """Let the other side know that it is not forgotten."""
 
 
 class Intake:
@@ -105,7 +110,7 @@ class Intake:
 class _Queue:
     """One read of each connection; they take turns."""
 
-    __slots__ = ("_clock", "_loop", "_until", "held", "room")
+    __slots__ = ("_clock", "_loop", "_signs_at", "_until", "held", "room")
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self.held: OrderedDict[Source, bytearray] = OrderedDict()
@@ -113,11 +118,14 @@ class _Queue:
         """For bytes that pass it by; there is none while any wait."""
         self._clock = clock
         self._loop = asyncio.get_running_loop()
+        self._signs_at = 0.0
         self._until: float | None = None
         """When the share of this round of the loop is used up; None: it is not begun."""
 
     def offer(self, source: Source, data: bytes) -> None:
         if left := self.give(source, data):
+            if not self.held:
+                self._signs_at = self._clock() + SIGN_OF_LIFE_MS
             self.held[source] = bytearray(left)
             source.hold(True)
 
@@ -151,6 +159,10 @@ class _Queue:
             if source not in held:
                 source.hold(False)
         self.room = 0 if held else AT_ONCE_BYTES
+        if held and self._clock() >= self._signs_at:
+            self._signs_at = self._clock() + SIGN_OF_LIFE_MS
+            for source in held:
+                source.show_life()
 
     def _give_turn(self, source: Source) -> None:
         """Have it take its part of a lap, again while that is quick; a longer frame to its end."""

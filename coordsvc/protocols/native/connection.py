@@ -122,6 +122,14 @@ class Connection(Client, Talk):
         if OPEN <= self._stage < CLOSED:
             self._tell(self._hall.news_of(leader, term))
 
+    def show_life(self) -> None:
+        """Say who leads, for want of other news: a ping would wait behind unread requests.
+
+        Else the client takes this server for silent, and sends all of them again to the next.
+        """
+        if not self._outbox:
+            self.leader_changed(self._replica.raft.leader, self._replica.raft.term)
+
     def _cut_watches(self) -> None:
         """The client does not read: end its watches, so that memory stays bounded."""
         for watch_id in self._replica.watches.remove_listener(self):

@@ -28,7 +28,7 @@ class EchoTalk:
         self.hall, self.address, self.known_as = hall, address, known_as
         self.out, self.closed, self.gone, self.stuck = b"", False, False, []
         self.waits_for_greeting, self.clogged, self.silent = True, False, False
-        self.went_on = self.unsent_bytes = self.missing_bytes = 0
+        self.went_on = self.signs = self.unsent_bytes = self.missing_bytes = 0
         self.made.append(self)
 
     def receive_data(self, data, now):
@@ -42,6 +42,9 @@ class EchoTalk:
     def data_to_send(self):
         data, self.out = self.out, b""
         return data
+
+    def show_life(self):
+        self.signs += 1
 
     def go_on(self):
         self.went_on += 1

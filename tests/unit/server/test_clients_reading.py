@@ -54,6 +54,7 @@ async def test_much_at_once_is_taken_over_several_rounds_of_the_loop_in_its_orde
     port, monkeypatch
 ):
     monkeypatch.setattr(intake, "SHARE_MS", 0)
+    monkeypatch.setattr(intake, "SIGN_OF_LIFE_MS", 0)
     reader, writer = await begin(port)
     (socket,) = port.sockets
     much = b"".join(b"%8d" % number for number in range(intake.PORTION_BYTES // 2))
@@ -61,9 +62,11 @@ async def test_much_at_once_is_taken_over_several_rounds_of_the_loop_in_its_orde
     socket.data_received(b"late")  # as TLS may
     assert port.driver.counters.bytes_in == 1 + intake.PORTION_BYTES
     assert not socket._transport.is_reading()
+    assert not EchoTalk.made[0].signs
     writer.write(b"last")
     async with asyncio.timeout(5):
         assert await reader.readexactly(len(much) + 8) == much + b"latelast"
+    assert EchoTalk.made[0].signs, "of life, while it had to wait"
     writer.close()
 
 

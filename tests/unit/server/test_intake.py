@@ -11,6 +11,7 @@ from coordsvc.server.intake import (
     LITTLE_BYTES,
     PORTION_BYTES,
     SHARE_MS,
+    SIGN_OF_LIFE_MS,
     Intake,
 )
 from coordsvc_client.wire.framing import FrameSplitter, frame_of
@@ -26,7 +27,7 @@ class Stand:
 class Source:
     """Takes `cost_ms` for each portion."""
 
-    missing_bytes = 0
+    missing_bytes = signs = 0
 
     def __init__(self, stand, name, cost_ms=SHARE_MS):
         self.stand, self.name, self.cost_ms = stand, name, cost_ms
@@ -47,6 +48,9 @@ class Source:
 
     def hold(self, is_so):
         self.held = is_so
+
+    def show_life(self):
+        self.signs += 1
 
     def close(self):
         self.closed = True
@@ -79,6 +83,15 @@ def portions(*beginnings):
 async def rounds(count):
     for _ in range(count):
         await asyncio.sleep(0)
+
+
+async def test_all_who_wait_get_signs_of_life_also_before_their_first_turn(stand):
+    stand.now = 10_000
+    sources = [Source(stand, "a", cost_ms=SIGN_OF_LIFE_MS / 2) for _ in range(7)]
+    for source in sources:
+        source.send(portions(b"1"))
+    await rounds(10)
+    assert [source.signs for source in sources] == [0, 0, 0, 1, 1, 2, 2]
 
 
 async def test_what_costs_little_is_taken_at_once(stand):

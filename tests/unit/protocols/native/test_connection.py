@@ -31,6 +31,20 @@ def test_who_leads_is_passed_on(house, guest):
     ]
 
 
+def test_who_waits_unread_is_told_who_leads_once_until_that_has_left(guest):
+    for _ in range(2):
+        guest.talk.show_life()
+    assert [each[:2] for each in guest.hear()] == [[ops.LEADER, "a"]]
+
+
+def test_no_sign_of_life_comes_before_the_welcome_or_beside_an_answer(house, guest):
+    stranger = house.guest()
+    guest.send([ops.PING, 1, ops.STALE, 0])
+    for each in (stranger, guest):
+        each.talk.show_life()
+    assert (stranger.hear(), [each[0] for each in guest.hear()]) == ([], [1])
+
+
 def test_who_leads_is_worded_once_for_all_and_sent_in_slices(house, guest):
     other = house.guest()
     other.hello()
