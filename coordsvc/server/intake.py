@@ -31,6 +31,8 @@ SHARE_MS: Final = 20
 """No turn is begun later than this after the first of its queue in a round of the loop."""
 SIGN_OF_LIFE_MS: Final = 250
 """So often all who wait hear something: our client looks for another server after a second."""
+SIGNS_PER_MS_MAX: Final = 4
+"""Thousands hear it more seldom, or these sends would take the time that they wait for."""
 
 
 def _clock_ms() -> float:
@@ -160,7 +162,7 @@ class _Queue:
                 source.hold(False)
         self.room = 0 if held else AT_ONCE_BYTES
         if held and self._clock() >= self._signs_at:
-            self._signs_at = self._clock() + SIGN_OF_LIFE_MS
+            self._signs_at = self._clock() + max(SIGN_OF_LIFE_MS, len(held) // SIGNS_PER_MS_MAX)
             for source in held:
                 source.show_life()
 

@@ -38,6 +38,15 @@ def test_what_waits_is_not_overtaken_for_ever():
     assert all(waiting.may_go_ahead("b", small) for _ in range(count))
 
 
+def test_tiny_ones_go_ahead_one_for_one():
+    waiting, count = WaitingCommands(), limits.PASSED_ON_COMMANDS_MAX
+    waiting.add("a", b"1")
+    waiting.add("a", b"2")
+    assert sum(waiting.may_go_ahead("b", b"x") for _ in range(count + 1)) == count
+    waiting.take()
+    assert [waiting.may_go_ahead("b", b"x") for _ in range(2)] == [True, False]
+
+
 def test_nothing_is_left_of_who_has_gone():
     waiting = WaitingCommands()
     waiting.add("a", b"one")

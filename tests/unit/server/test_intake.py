@@ -12,6 +12,7 @@ from coordsvc.server.intake import (
     PORTION_BYTES,
     SHARE_MS,
     SIGN_OF_LIFE_MS,
+    SIGNS_PER_MS_MAX,
     Intake,
 )
 from coordsvc_client.wire.framing import FrameSplitter, frame_of
@@ -92,6 +93,15 @@ async def test_all_who_wait_get_signs_of_life_also_before_their_first_turn(stand
         source.send(portions(b"1"))
     await rounds(10)
     assert [source.signs for source in sources] == [0, 0, 0, 1, 1, 2, 2]
+
+
+async def test_thousands_get_them_more_seldom(stand):
+    count = 3 * SIGN_OF_LIFE_MS * SIGNS_PER_MS_MAX
+    sources = [Source(stand, "a", cost_ms=SIGN_OF_LIFE_MS) for _ in range(count)]
+    for source in sources:
+        source.send(b"little")
+    await rounds(9)
+    assert sources[-1].signs == 3
 
 
 async def test_what_costs_little_is_taken_at_once(stand):
