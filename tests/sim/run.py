@@ -209,7 +209,6 @@ class Run:
         with (
             mock.patch.object(limits, "SNAPSHOT_CHUNK_BYTES", chunk),
             mock.patch.object(limits, "PASSED_ON_BYTES_MAX", chunk // 8),
-            mock.patch.object(limits, "PASSED_ON_COMMANDS_MAX", 1 + events // 100),
             mock.patch.object(limits, "HISTORY_EVENTS_MAX", events),
             mock.patch.object(limits, "EPHEMERALS_AT_ONCE_MAX", 1 + events // 200),
             mock.patch.object(limits, "NODES_UNSHARDED_MAX", 1 + events // 100),
