@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from coordsvc.base import limits
-from tests.sim.run import Tuning, run_seed
+from tests.sim.__main__ import run_seed
+from tests.sim.run import Tuning
 
 
 @pytest.mark.slow
