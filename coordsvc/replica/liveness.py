@@ -79,7 +79,7 @@ class Liveness:
         """Take a sign of life; return False if it came too late: the expiry is under way."""
         if self.lapsed and session in self.lapsed:
             return False
-        if session in self._heard:
+        if self._heard.get(session, now) < now:  # who vouches knows only when the turn began
             self._heard[session] = now
         return True
 

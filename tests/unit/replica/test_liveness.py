@@ -42,6 +42,13 @@ def test_a_sign_of_life_starts_the_timeout_anew():
     assert liveness.lapse(190) == [1]
 
 
+def test_a_sign_of_life_with_an_earlier_time_shortens_no_lease():
+    liveness = leading(s1=100)
+    liveness.heard(1, 90)
+    liveness.heard(1, 40)
+    assert (liveness.lapse(189), liveness.lapse(190)) == ([], [1])
+
+
 def test_a_sign_of_life_after_the_lapse_comes_too_late():
     liveness = leading(s1=100)
     liveness.lapse(100)
