@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from aiohttp import web
@@ -81,7 +83,21 @@ async def _send(
             "X-Coordsvc-Revision": str(file.index),
         }
     )
-    await response.prepare(request)
+    with suppress(ConnectionError):  # who hangs up is no error of this node
+        await response.prepare(request)
+        try:
+            await _copy(reader, response, partial(found_damaged, file))
+        except TimeoutError:
+            if request.transport is not None:
+                request.transport.abort()
+    return response
+
+
+async def _copy(
+    reader: SnapshotReader,
+    response: web.StreamResponse,
+    found_damaged: Callable[[CorruptData], None],
+) -> None:
     offset = 0
     checker: Checker | None = reader.checker()
     while offset < reader.size:
@@ -90,15 +106,9 @@ async def _send(
             try:
                 await asyncio.to_thread(checker.feed, piece)
             except CorruptData as error:
-                found_damaged(file, error)
+                found_damaged(error)
                 checker = None
-        try:
-            async with asyncio.timeout(STALL_S):
-                await response.write(piece)
-        except TimeoutError as error:
-            if request.transport is not None:
-                request.transport.abort()
-            raise ConnectionResetError("the client takes nothing") from error
+        async with asyncio.timeout(STALL_S):
+            await response.write(piece)
         offset += len(piece)
     await response.write_eof()
-    return response

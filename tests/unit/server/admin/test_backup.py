@@ -73,8 +73,10 @@ async def test_a_snapshot_that_takes_for_ever_is_given_up(node, monkeypatch):
     assert (status, problem["code"]) == (504, "timed_out")
 
 
-async def test_a_client_that_takes_nothing_is_given_up(node, monkeypatch):
-    monkeypatch.setattr(module, "STALL_S", 0.1)
+@pytest.mark.parametrize("hangs_up", [False, True])
+async def test_a_client_that_takes_nothing_is_given_up(node, monkeypatch, caplog, hangs_up):
+    monkeypatch.setattr(module, "STALL_S", 60 if hangs_up else 0.1)
+    node.http.server.runner.server.handler_cancellation = False  # as on a real node
     send, given_up = module._send, asyncio.Event()
 
     async def watched(*arguments):
@@ -89,6 +91,9 @@ async def test_a_client_that_takes_nothing_is_given_up(node, monkeypatch):
     reader, writer = await asyncio.open_connection("127.0.0.1", node.http.port, limit=1024)
     writer.write(b"GET /v1/snapshot HTTP/1.1\r\nHost: n1\r\n\r\n")
     async with asyncio.timeout(30):
+        if hangs_up:
+            await reader.readline()
+            writer.close()
         await (
             given_up.wait()
         )  # what is not read fills the buffers of the kernel, and then it stalls
@@ -97,3 +102,4 @@ async def test_a_client_that_takes_nothing_is_given_up(node, monkeypatch):
     writer.close()
     status, _ = await node.get("/v1/cluster")
     assert status == 200
+    assert "Traceback" not in caplog.text
