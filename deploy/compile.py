@@ -46,6 +46,7 @@ ROOMS: Final = (
     "coordsvc/server/counters.py",
     "coordsvc/server/disk.py",
     "coordsvc/server/driver.py",
+    "coordsvc/server/hosts.py",
     "coordsvc/server/intake.py",
     "coordsvc/server/kernel_send.py",
     "coordsvc/server/kernel_sync.py",

@@ -23,6 +23,7 @@ from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.handshakes import Handshakes
+from coordsvc.server.hosts import Hosts
 from coordsvc.server.intake import FEW_BYTES, Intake
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
@@ -75,9 +76,7 @@ class ClientPort:
         self._listeners = Listeners()
         self._handshakes = Handshakes()
         self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)
-        self.per_host_max = per_host_max
-        self.per_host: dict[str, int] = {}
-        """How many connections each address has; kept only if there is a limit."""
+        self.hosts = Hosts(per_host_max)
         kernel = KernelSend.open()
         self._together = None if kernel is None else Together(kernel)
         self._timer: asyncio.TimerHandle | None = None
@@ -120,7 +119,7 @@ class ClientPort:
 
     def _meet(self, tls: ssl.SSLContext, own: socket.socket, host: str) -> None:
         """Count a stranger, and begin to agree with it on a key."""
-        if self.is_full or not self.admit(host):
+        if self.is_full or not self.hosts.admit(host):
             own.close()
             return
         client = ClientSocket(self, secure=True)
@@ -141,24 +140,7 @@ class ClientPort:
         """Count a connection no longer as one that has yet to agree on a key."""
         host = self.strangers.pop(client, None)
         if host is not None:
-            self.dismiss(host)
-
-    def admit(self, host: str) -> bool:
-        """Count a connection from `host`; tell whether it may stay."""
-        if not self.per_host_max or not host:
-            return True
-        count = self.per_host.get(host, 0)
-        if count >= self.per_host_max:
-            return False
-        self.per_host[host] = count + 1
-        return True
-
-    def dismiss(self, host: str) -> None:
-        """Count a connection from `host` no longer."""
-        if host in self.per_host:
-            self.per_host[host] -= 1
-            if not self.per_host[host]:
-                del self.per_host[host]
+            self.hosts.dismiss(host)
 
     def flush(self) -> None:
         """Send what the conversations have gathered: one write per connection and turn.
@@ -269,7 +251,8 @@ class ClientSocket(asyncio.Protocol):
 
     __slots__ = (
         "_address", "_backed_up", "_conversation", "_counters", "_descriptor", "_driver", "_first",
-        "_hall", "_held", "_host", "_port", "_resting", "_since", "_transport", "secure",
+        "_hall", "_held", "_host", "_port", "_resting", "_since", "_transport", "_unread",
+        "secure",
     )  # fmt: skip
 
     def __init__(self, port: ClientPort, *, secure: bool = False) -> None:
@@ -290,8 +273,10 @@ class ClientSocket(asyncio.Protocol):
         """Whether nothing is read because the conversation has enough to do."""
         self._backed_up = False
         """… because its answers are not taken."""
+        self._unread = False
+        """… because the intake holds enough of it."""
         self._held = False
-        """… because the intake holds what was read last."""
+        """Whether the intake holds anything of it."""
         self._since = monotonic_ms()
         """When it was opened, or its conversation was found to be over."""
 
@@ -303,7 +288,7 @@ class ClientSocket(asyncio.Protocol):
         peer = transport.get_extra_info("peername")
         host = peer[0] if peer else ""
         port.is_no_stranger(self)
-        if port.is_full or not port.admit(host):
+        if port.is_full or not port.hosts.admit(host):
             transport.abort()
             return
         transport.set_write_buffer_limits(high=limits.OUTBOX_BYTES_MAX)
@@ -318,14 +303,15 @@ class ClientSocket(asyncio.Protocol):
     def data_received(self, data: bytes, is_portion: bool = False) -> None:
         """Hand bytes to the conversation; answers leave at once, or at the end of the turn.
 
-        Many bytes go to the intake first, which brings them back in portions.
+        Many bytes, or those of many, go to the intake first, which brings them back in portions.
         """
         size = len(data)
-        if (self._held or size > FEW_BYTES) and not is_portion:
-            intake = self._port.intake
-            if self._held or not intake.admits(size):
-                intake.offer(self, data)
-                return
+        few = self._port.intake.few
+        if size <= FEW_BYTES and few.room and not self._held:
+            few.room -= 1
+        elif not is_portion and self._has_to_queue(size):
+            self._port.intake.offer(self, data)
+            return
         self._counters.bytes_in += size
         conversation = self._conversation
         if conversation is None:
@@ -352,6 +338,14 @@ class ClientSocket(asyncio.Protocol):
         elif not driver.replica.is_quiet or self._port.owes:
             driver.heard += 1
             driver.schedule()
+
+    def _has_to_queue(self, size: int) -> bool:
+        """A greeting need not: until it is read, nobody can vouch for its session."""
+        if self._held:
+            return True
+        if size <= FEW_BYTES:
+            return self._conversation is not None
+        return not self._port.intake.admits(size)
 
     def _begin(self, first: bytes) -> Conversation | None:
         """Return a conversation in the language of the first bytes, once they tell it."""
@@ -395,13 +389,19 @@ class ClientSocket(asyncio.Protocol):
         """How many are to come of a frame that is begun; 0 if none is."""
         return 0 if self._conversation is None else self._conversation.missing_bytes
 
-    def hold(self, is_so: bool) -> None:
-        """The intake holds bytes of this connection, or no longer."""
+    def hold(self, is_so: bool, reads_on: bool = False) -> None:
+        """The intake holds bytes of this connection, or no longer. They may be a ping."""
         self._held = is_so
-        self._read_or_not()
+        if is_so and self._conversation is not None:
+            self._conversation.vouch()
+        if self._unread != (is_so and not reads_on):
+            self._unread = not self._unread
+            self._read_or_not()
 
     def show_life(self) -> None:
         """The intake still holds bytes. ZooKeeper's protocol has no word that means nothing."""
+        if self._conversation is not None:
+            self._conversation.vouch()
         if isinstance(self._conversation, NativeConversation):
             self._conversation.show_life()
             self._driver.schedule()
@@ -410,7 +410,7 @@ class ClientSocket(asyncio.Protocol):
         transport = self._transport
         if transport is None or transport.is_closing():
             return
-        if self._resting or self._backed_up or self._held:
+        if self._resting or self._backed_up or self._unread:
             transport.pause_reading()
         else:
             transport.resume_reading()
@@ -422,10 +422,16 @@ class ClientSocket(asyncio.Protocol):
     def connection_lost(self, _exc: Exception | None) -> None:
         """End the conversation. Right after this the socket is closed, and its number reused."""
         self._descriptor = -1
-        self._port.intake.forget(self)
+        self._transport = None
+        try:
+            self._port.intake.forget(self)
+        finally:
+            self._leave()
+
+    def _leave(self) -> None:
         if self._port.sockets.pop(self, self) is None:
             self._counters.client_connections -= 1
-            self._port.dismiss(self._host)
+            self._port.hosts.dismiss(self._host)
         conversation = self._conversation
         if conversation is not None:
             self._port.connections.pop(conversation, None)

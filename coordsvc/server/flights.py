@@ -8,46 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-import time
-from collections import deque
-from collections.abc import Callable
 from typing import Final, cast
 
-SHARE_S: Final = 0.005
-"""Of a turn of the loop. By time, not by number: who sends byte by byte must not use up turns."""
-AT_LEAST: Final = 2
-"""One handshake begins in a turn, and has so many flights: with slow keys too no queue grows."""
+from coordsvc.server.turns import Turns
+
 PIECE_BYTES: Final = 4_096
 """So much is read of who waits; the rest stays with the kernel. Most flights are shorter."""
-
-
-class Turns:
-    """Has flights worked on in the order in which they came, a share in each turn of the loop."""
-
-    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
-        self._clock = clock
-        self._waiting: deque[Callable[[], None]] = deque()
-        self._is_due = False
-
-    def add(self, work: Callable[[], None]) -> None:
-        """Have it called in its turn."""
-        self._waiting.append(work)
-        self._go_on()
-
-    def _go_on(self) -> None:
-        if self._waiting and not self._is_due:
-            self._is_due = True
-            asyncio.get_running_loop().call_soon(self._turn)
-
-    def _turn(self) -> None:
-        until, done = self._clock() + SHARE_S, 0
-        try:
-            while self._waiting and (done < AT_LEAST or self._clock() < until):
-                self._waiting.popleft()()
-                done += 1
-        finally:
-            self._is_due = False
-            self._go_on()
 
 
 class _Early(asyncio.Protocol):

@@ -15,11 +15,10 @@ import socket
 import ssl
 from typing import Final
 
-from coordsvc.server.flights import Flights, Turns
+from coordsvc.server.flights import Flights
 from coordsvc.server.tls import first_byte
+from coordsvc.server.turns import Turns
 
-AT_ONCE: Final = 2
-"""So many begin in two turns of the loop, which is what it takes to call the next."""
 _HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", 0)  # elsewhere than on Linux only a reset shows
 
 
@@ -27,8 +26,7 @@ class Handshakes:
     """The queues of those whose words have come."""
 
     def __init__(self) -> None:
-        self._turns = asyncio.Semaphore(AT_ONCE)
-        self._flight_turns = Turns()
+        self._turns = Turns()
 
     async def agree(
         self,
@@ -49,20 +47,16 @@ class Handshakes:
         loop = asyncio.get_running_loop()
         async with asyncio.timeout(within_s):
             try:
-                await self._turn_of(own)
+                await first_byte(own)  # who says nothing is in nobody's way
+                await self._turns.begin(lambda: _has_hung_up(own))
             except BaseException:
                 own.close()
                 raise
-            _, flights = await loop.connect_accepted_socket(
-                lambda: Flights(self._flight_turns), own
-            )
+            _, flights = await loop.connect_accepted_socket(lambda: Flights(self._turns), own)
             await flights.secure(protocol, tls, shutdown_s)
 
-    async def _turn_of(self, own: socket.socket) -> None:
-        await first_byte(own)  # who says nothing is in nobody's way
-        async with self._turns:
-            look = select.poll()
-            look.register(own, _HUNG_UP)
-            if look.poll(0):
-                raise ConnectionResetError("it has given up waiting")
-            await asyncio.sleep(0)
+
+def _has_hung_up(own: socket.socket) -> bool:
+    look = select.poll()
+    look.register(own, _HUNG_UP)
+    return bool(look.poll(0))

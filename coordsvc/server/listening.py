@@ -1,7 +1,7 @@
 """The addresses at which clients are accepted, also when thousands come at once.
 
 uvloop accepts one connection for each descriptor and turn, and a greeting that waits to be
-accepted keeps no session alive. So a port in the clear is listened at by several descriptors.
+accepted keeps no session alive. So a port is listened at by several descriptors.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Final
 
 from coordsvc.server.descriptors import left_for_clients
 from coordsvc.server.socket_options import watch_over
+from coordsvc.server.turns import SHARES_MAX
 
 BACKLOG: Final = 4_096
 """Who finds it full dials again a second later at best."""
@@ -40,7 +41,7 @@ class Listeners:
     async def add(
         self, protocol: Callable[[], asyncio.Protocol], host: str, port: int, *, secure: bool
     ) -> None:
-        """Accept connections there; `secure` ones one in a turn, which spaces out their handshakes.
+        """Accept connections there; of `secure` ones as many in a turn as can begin at best.
 
         Raises:
             OSError: the address cannot be had.
@@ -55,9 +56,10 @@ class Listeners:
             # Connections inherit it: to tell each took a tenth of what it costs to let one in.
             watch_over(listener, idle_s=60, interval_s=10, probes=6)
         await server.start_serving()
-        copies = 0 if secure else min(ACCEPTED_PER_TURN - 1, self.room // CLIENTS_PER_COPY)
+        per_turn = SHARES_MAX if secure else ACCEPTED_PER_TURN
+        copies = min(per_turn - 1, self.room // CLIENTS_PER_COPY)
         for listener in list(server.sockets) * copies:
-            self._copies.append(await serve(protocol, sock=listener.dup(), backlog=BACKLOG))
+            self._copies.append(await serve(protocol, sock=listener.dup(), backlog=backlog))
 
     def close(self) -> None:
         """Accept no more."""

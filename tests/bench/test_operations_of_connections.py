@@ -13,6 +13,7 @@ import pytest
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
+from coordsvc.server.intake import Intake
 from coordsvc_client.client import TreeClient
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Endpoints, parse_address
@@ -127,6 +128,7 @@ async def test_a_local_read_takes_few_calls_of_a_server_and_leaves_at_once() -> 
     hall = group.leader.hall
     zookeeper = ZooKeeperHall(group.leader.replica, [], lambda: b"p" * 16)
     port = ClientPort(hall, zookeeper, Mock(counters=Counters(), stopped=False, heard=0))
+    port.intake = Intake(clock=float)  # it stands still, as the loop does here
     sockets = [ClientSocket(port) for _ in range(CONNECTIONS)]
     hello = [ops.HELLO, ops.MAGIC, [1], ops.NO_SESSION, b"", 10_000, 0, "c"]
     for socket in sockets:

@@ -98,7 +98,7 @@ class NativeConversation(Connection):
             self.rejected(refusal.code, refusal.text)
 
     def vouch(self) -> None:
-        """Count the client as heard from: it is clogged, and its pings are not read."""
+        """Count the client as heard from: its pings wait unread."""
         if self.session and not self.closed:
             self._replica.touch(self.session, self._replica.now)
 

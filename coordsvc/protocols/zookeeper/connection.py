@@ -90,9 +90,10 @@ class Connection(Client, Answering):
         return self._stage == OPEN and now - self._heard_at > self._connecting.timeout_ms
 
     def vouch(self) -> None:
-        """Count the client as heard from: it is clogged, and its pings are not read."""
-        self._heard_at = self._replica.now
-        self._replica.touch(self.session, self._heard_at)
+        """Count the client as heard from: its pings wait unread."""
+        if self._stage == OPEN:
+            self._heard_at = self._replica.now
+            self._replica.touch(self.session, self._heard_at)
 
     def take_turn(self) -> None:
         """Begin writes that were throttled. The runtime is to look at it: it may be read again."""

@@ -15,6 +15,7 @@ from coordsvc.server.admin import AdminSite
 from coordsvc.server.config import resolve
 from coordsvc.server.overview import Overview
 from coordsvc.server.server import Server
+from coordsvc.server.turns import Turns
 from coordsvc.state import versions
 
 
@@ -96,3 +97,9 @@ async def node(tmp_path, flags):
     await it.site.close()
     await server.driver.close()
     server.folder.close()
+
+
+@pytest.fixture
+def no_other_work(monkeypatch):
+    """What a test does on the loop earns handshakes no further shares."""
+    monkeypatch.setattr("coordsvc.server.handshakes.Turns", lambda: Turns(cpu_clock=lambda: 0.0))

@@ -17,50 +17,7 @@ from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
 from coordsvc.server.tls import OPTIONAL, server_context
 from tests.certificates import authority, signed
-
-
-class EchoTalk:
-    """Sends back what it hears; closes when it hears `bye`."""
-
-    made: list = []  # noqa: RUF012
-
-    def __init__(self, hall, address, known_as=()):
-        self.hall, self.address, self.known_as = hall, address, known_as
-        self.out, self.closed, self.gone, self.stuck = b"", False, False, []
-        self.waits_for_greeting, self.clogged, self.silent = True, False, False
-        self.went_on = self.signs = self.unsent_bytes = self.missing_bytes = 0
-        self.made.append(self)
-
-    def receive_data(self, data, now):
-        if data == b"wrong":
-            raise AssertionError(data)
-        self.waits_for_greeting = False
-        self.out += data
-        self.closed = data.endswith(b"bye")
-        self.hall.dirty.append(self)
-
-    def data_to_send(self):
-        data, self.out = self.out, b""
-        return data
-
-    def show_life(self):
-        self.signs += 1
-
-    def go_on(self):
-        self.went_on += 1
-
-    def lost(self):
-        self.gone = True
-
-    def congested(self, is_so):
-        self.stuck.append(is_so)
-
-    def is_silent(self, now):
-        return self.silent
-
-
-class ZooKeeperTalk(EchoTalk):
-    pass
+from tests.unit.server.echo import EchoTalk, ZooKeeperTalk
 
 
 class FakeHall:
@@ -220,17 +177,17 @@ async def test_connections_are_bounded(port):
 
 
 async def test_connections_of_one_address_are_bounded(port):
-    port.per_host_max = 1
+    port.hosts.connections_max = 1
     _, first = await begin(port)
     reader, second = await dial(port)
     with contextlib.suppress(ConnectionResetError):
         async with asyncio.timeout(5):
             assert await reader.read() == b""
     second.close()
-    assert port.per_host == {"127.0.0.1": 1}
+    assert port.hosts.connections == {"127.0.0.1": 1}
     first.close()
     async with asyncio.timeout(5):
-        while port.per_host:
+        while port.hosts.connections:
             await asyncio.sleep(0.002)
     _, third = await begin(port)
     third.close()
@@ -269,7 +226,7 @@ async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeyp
     monkeypatch.setattr(module, "PATIENCE_MS", 500)
     await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     place = port._listeners.servers[1].sockets[0].getsockname()
-    port.connections_max = port.per_host_max = 2
+    port.connections_max = port.hosts.connections_max = 2
     with monkeypatch.context() as full:
         full.setattr("os.dup", lambda _: 10**9)  # no descriptor is left
         reader, writer = await asyncio.open_connection(*place)
@@ -279,21 +236,22 @@ async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeyp
     async with asyncio.timeout(5):
         with contextlib.suppress(ConnectionResetError):
             assert await dialled[2][0].read() == b""
-        assert port.per_host == {"127.0.0.1": 2}
+        assert port.hosts.connections == {"127.0.0.1": 2}
         dialled[0][1].write(b"GET / HTTP/1.1\r\n\r\n")
         while port.is_full:
             await asyncio.sleep(0.002)
         while port.agreeing:  # the other one, until patience ends
             await asyncio.sleep(0.002)
     assert not port.strangers
-    assert not port.per_host
+    assert not port.hosts.connections
     assert EchoTalk.made == []
     for _, writer in dialled:
         writer.close()
 
 
 async def test_who_agrees_on_a_key_waits_for_its_turn(port):
-    port._handshakes._turns = turns = asyncio.Semaphore(0)
+    turns = asyncio.Semaphore(0)
+    port._handshakes._turns.begin = lambda _has_left: turns.acquire()
     await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     place = port._listeners.servers[1].sockets[0].getsockname()
     reader, writer = await asyncio.open_connection(*place)

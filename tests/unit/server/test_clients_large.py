@@ -8,7 +8,8 @@ import pytest
 from coordsvc.server.clients import BYTES_PER_TURN, ClientSocket
 from coordsvc.server.tls import RECORD_BYTES
 from tests.unit.server import test_clients
-from tests.unit.server.test_clients import EchoTalk, begin
+from tests.unit.server.echo import EchoTalk
+from tests.unit.server.test_clients import begin
 
 port = test_clients.port
 

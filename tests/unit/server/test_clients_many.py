@@ -8,7 +8,8 @@ import pytest
 from coordsvc.server import clients as module
 from coordsvc.server.together import FEW
 from tests.unit.server import test_clients
-from tests.unit.server.test_clients import EchoTalk, begin
+from tests.unit.server.echo import EchoTalk
+from tests.unit.server.test_clients import begin
 
 port = test_clients.port
 

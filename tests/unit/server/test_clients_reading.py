@@ -10,7 +10,8 @@ from coordsvc.server import intake, socket_options
 from coordsvc.server.clients import ClientSocket
 from coordsvc_client.wire.framing import frame_of
 from tests.unit.server import test_clients
-from tests.unit.server.test_clients import EchoTalk, begin, dial
+from tests.unit.server.echo import EchoTalk
+from tests.unit.server.test_clients import begin, dial
 
 port = test_clients.port
 
@@ -107,10 +108,10 @@ async def test_what_is_held_of_a_connection_goes_with_it(port, monkeypatch):
     _, writer = await begin(port)
     (socket,) = port.sockets
     socket.data_received(b"X" * 3 * intake.PORTION_BYTES)
+    socket.close()
     socket.connection_lost(None)
     await asyncio.sleep(0.01)
     assert port.driver.counters.bytes_in == 1 + intake.PORTION_BYTES
-    socket.close()
     writer.close()
 
 
@@ -172,3 +173,54 @@ async def test_the_kernel_holds_little_of_a_zookeeper_client_however_fast_it_has
     room = socket._transport.get_extra_info("socket").getsockopt(SOL_SOCKET, SO_RCVBUF)
     assert (room <= 2 * 40_000) is is_bound
     writer.close()
+
+
+async def test_few_bytes_from_each_of_very_many_do_not_make_an_endless_round(port, monkeypatch):
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    dialled = [await begin(port) for _ in range(2 * intake.FEW_AT_ONCE)]
+    before = port.driver.counters.bytes_in
+    for socket in port.sockets:
+        socket.data_received(b"?")
+    assert port.driver.counters.bytes_in - before <= intake.FEW_AT_ONCE + 1
+    for reader, writer in dialled:
+        assert await asyncio.wait_for(reader.read(9), 5) == b"?"
+        writer.close()
+
+
+@pytest.fixture
+def crowded(port, monkeypatch):
+    """Return a connection and its conversation, once this round has no time for few bytes."""
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+    monkeypatch.setattr(intake, "SIGN_OF_LIFE_MS", 0)
+
+    def connect(greeting=b"X"):
+        port.intake.few.room = 0
+        for _ in range(2):
+            port.intake.offer(Mock(missing_bytes=0), b"ahead")
+        socket = ClientSocket(port)
+        socket.connection_made(Mock(get_extra_info={}.get, is_closing=lambda: False))
+        socket.data_received(greeting)
+        assert port.driver.counters.bytes_in == len(greeting), "a greeting does not wait"
+        return socket, EchoTalk.made[0]
+
+    return connect
+
+
+@pytest.mark.parametrize("greeting", [b"X", bytes(5)], ids=["native", "zookeeper"])
+async def test_a_ping_that_has_to_wait_counts_as_it_comes_and_meanwhile(port, crowded, greeting):
+    socket, talk = crowded(greeting)
+    socket.data_received(b"ping")
+    socket._transport.pause_reading.assert_not_called()
+    for vouched, taken in ((1, 0), (2, 0), (2, 4)):
+        assert (talk.vouched, port.driver.counters.bytes_in) == (vouched, len(greeting) + taken)
+        await asyncio.sleep(0)
+
+
+async def test_a_farewell_that_has_to_wait_is_heard_though_its_connection_is_lost(port, crowded):
+    """On uvloop, TLS may end without `eof_received`."""
+    socket, talk = crowded()
+    socket.data_received(b"bye")
+    assert not talk.closed
+    socket.connection_lost(None)
+    assert (talk.closed, talk.gone, port.sockets) == (True, True, {})
+    assert talk.out == b"bye", "nothing is written to what is closed"

@@ -5,13 +5,13 @@ import contextlib
 import gc
 import socket
 import ssl
-from functools import partial
 
 import pytest
 import uvloop
 
-from coordsvc.server.flights import AT_LEAST, PIECE_BYTES, SHARE_S, Flights, Turns
+from coordsvc.server.flights import PIECE_BYTES, Flights
 from coordsvc.server.tls import REQUIRED, server_context
+from coordsvc.server.turns import Turns
 from tests.certificates import authority, signed
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
@@ -287,30 +287,3 @@ def test_a_node_needs_no_collector_to_free_it(contexts, ends):
         uvloop.run(story())
     finally:
         gc.enable()
-
-
-@pytest.mark.parametrize(("cost_s", "in_a_turn"), [(SHARE_S / 99.5, 100), (SHARE_S * 2, AT_LEAST)])
-def test_a_turn_has_many_cheap_flights_or_few_dear_ones_in_their_order(run, cost_s, in_a_turn):
-    done = []
-
-    async def story():
-        turns = Turns(lambda: len(done) * cost_s)
-        for number in range(3 * in_a_turn):
-            turns.add(partial(done.append, number))
-        for turn in (1, 2, 3):
-            await asyncio.sleep(0)
-            assert done == list(range(turn * in_a_turn))
-
-    run(story())
-
-
-def test_a_flight_that_raises_does_not_hold_up_the_next(run):
-    async def story():
-        turns, complaints, done = Turns(), [], asyncio.Event()
-        asyncio.get_running_loop().set_exception_handler(lambda _, it: complaints.append(it))
-        turns.add(lambda: 1 / 0)
-        turns.add(done.set)
-        await asyncio.wait_for(done.wait(), 5)
-        assert len(complaints) == 1
-
-    run(story())

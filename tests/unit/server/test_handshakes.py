@@ -10,8 +10,8 @@ from collections import Counter
 import pytest
 import uvloop
 
-from coordsvc.server import flights
-from coordsvc.server.handshakes import AT_ONCE, Handshakes
+from coordsvc.server import turns
+from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.tls import NONE, server_context
 from tests.certificates import authority, signed
 
@@ -65,7 +65,7 @@ def pairs(tmp_path_factory):
 
 
 @pytest.fixture
-def door(pairs):
+def door(pairs, no_other_work):
     it = Door(*pairs)
     with it.open:
         yield it
@@ -99,12 +99,12 @@ def test_of_a_crowd_few_begin_in_one_turn(run, door, silent_turns):
         await end(crowd)
 
     run(story())
-    assert max(Counter(door.begun).values()) <= AT_ONCE
+    assert max(Counter(door.begun).values()) <= turns.AT_LEAST
     assert door.turn < CROWD + 20
 
 
 def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door, monkeypatch):
-    monkeypatch.setattr(flights, "SHARE_S", 0)
+    monkeypatch.setattr(turns, "SHARE_S", 1e-9)
 
     async def story():
         hellos = [door.hello() for _ in range(CROWD)]
@@ -117,7 +117,7 @@ def test_nor_do_many_go_on_in_one_turn_who_began_with_a_byte(run, door, monkeypa
         await end(crowd)
 
     run(story())
-    assert max(Counter(door.begun).values()) <= flights.AT_LEAST
+    assert max(Counter(door.begun).values()) <= turns.AT_LEAST
 
 
 def test_who_is_silent_or_stops_half_way_is_in_nobodys_way(run, door):
@@ -127,7 +127,7 @@ def test_who_is_silent_or_stops_half_way_is_in_nobodys_way(run, door):
         connection_made = staticmethod(made.append)
 
     async def story():
-        crowd = [door.comes(words) for words in (b"", b"\x16", door.hello()) * AT_ONCE]
+        crowd = [door.comes(words) for words in (b"", b"\x16", door.hello()) * 2]
         caller, _, agreeing = door.comes(b"", protocol=Client)
         async with asyncio.timeout(5):
             _, writer = await asyncio.open_connection(

@@ -6,11 +6,13 @@ import pytest
 
 from coordsvc.server.intake import (
     AT_ONCE_BYTES,
+    FEW_AT_ONCE,
     FEW_BYTES,
     LAP_BYTES,
     LITTLE_BYTES,
     PORTION_BYTES,
     SHARE_MS,
+    SHARE_MS_MIN,
     SIGN_OF_LIFE_MS,
     SIGNS_PER_MS_MAX,
     Intake,
@@ -47,8 +49,8 @@ class Source:
         self.stand.now += self.cost_ms
         self.stand.order += self.name
 
-    def hold(self, is_so):
-        self.held = is_so
+    def hold(self, is_so, reads_on=False):
+        self.held, self.reads_on = is_so, reads_on
 
     def show_life(self):
         self.signs += 1
@@ -281,7 +283,9 @@ async def test_who_sends_little_and_who_sends_bulk_do_not_wait_for_one_another(s
     assert stand.order == "AaBbCcDd"
 
 
-@pytest.mark.parametrize("sizes", [(1, LITTLE_BYTES + 1), (LITTLE_BYTES + 1, 1)])
+@pytest.mark.parametrize(
+    "sizes", [(1, 1), (FEW_BYTES + 1, LITTLE_BYTES + 1), (LITTLE_BYTES + 1, 1)]
+)
 @pytest.mark.parametrize("ends", [False, True])
 async def test_nothing_overtakes_by_the_other_queue(stand, sizes, ends):
     first, second = b"1" * sizes[0], b"2" * sizes[1]
@@ -295,3 +299,62 @@ async def test_nothing_overtakes_by_the_other_queue(stand, sizes, ends):
         assert source.taken == first + second
     await rounds(2)
     assert source.taken == first + second
+
+
+def send_few(stand, count, cost_ms=1):
+    crowd = [Source(stand, "a", cost_ms) for _ in range(count)]
+    for source in crowd:
+        source.send(b"few")
+    return crowd
+
+
+@pytest.mark.parametrize(("other_ms", "share_ms"), [(0, SHARE_MS_MIN), (14, 7), (900, SHARE_MS)])
+async def test_while_some_wait_their_share_goes_by_the_rest_of_the_round(stand, other_ms, share_ms):
+    send_few(stand, 100)
+    for number in (1, 2, 3):
+        stand.now += other_ms
+        await rounds(1)
+        assert len(stand.order) == SHARE_MS + number * share_ms
+
+
+async def test_once_nobody_waits_the_share_is_whole_again(stand):
+    send_few(stand, SHARE_MS + 1)
+    await rounds(1)
+    assert not any(source.held for source in send_few(stand, SHARE_MS - 1))
+
+
+@pytest.mark.parametrize(("cost_ms", "more"), [(1, FEW_AT_ONCE), (SHARE_MS, 0)])
+async def test_few_bytes_pass_by_number_and_more_do_while_there_is_time(stand, cost_ms, more):
+    stand.intake.few.room -= FEW_AT_ONCE
+    send_few(stand, 1, cost_ms)
+    assert stand.intake.few.room == more
+
+
+@pytest.mark.parametrize("bulk_waits", [False, True])
+async def test_who_waits_with_few_bytes_is_read_on_until_they_are_many(stand, bulk_waits):
+    *_, source = send_few(stand, 2, SHARE_MS)
+    assert (source.held, source.reads_on) == (True, True)
+    if bulk_waits:
+        Source(stand, "").send(portions(b"1"))
+    source.send(bytes(LITTLE_BYTES))
+    assert (source.held, source.reads_on) == (bulk_waits, False)
+    await rounds(2)
+    assert source.taken == b"few" + bytes(LITTLE_BYTES)
+
+
+@pytest.mark.parametrize("end", [Intake.finish, Intake.forget])
+async def test_few_last_words_are_taken_once_however_little_time_there_is(stand, end):
+    crowd = send_few(stand, 5, SHARE_MS)
+    for source in crowd:
+        end(stand.intake, source)
+    await rounds(5)
+    assert {source.taken for source in crowd} == {b"few"}
+
+
+async def test_a_queue_that_is_never_empty_but_quick_sends_no_signs_of_life(stand):
+    crowd = send_few(stand, 3, SHARE_MS)
+    while stand.now < 4 * SIGN_OF_LIFE_MS:
+        crowd += send_few(stand, 1, SHARE_MS)
+        await rounds(1)
+    assert crowd[-1].held
+    assert not any(source.signs for source in crowd)

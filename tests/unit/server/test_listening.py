@@ -67,7 +67,8 @@ def test_a_connection_inherits_that_the_kernel_watches_over_it(secure):
 
 
 @pytest.mark.parametrize(
-    ("left", "secure", "due"), [(896, False, 884), (64, False, 64), (896, True, 896)]
+    ("left", "secure", "due"),
+    [(896, False, 884), (64, False, 64), (896, True, 884), (9_000, True, 8_972)],
 )
 def test_few_descriptors_and_a_port_with_tls_have_few_copies_or_none(
     monkeypatch, left, secure, due

@@ -16,8 +16,8 @@ from aiohttp import web
 from coordsvc.server.admin import door as doors
 from coordsvc.server.admin.door import CONNECTIONS_MAX, Door
 from coordsvc.server.admin.problems import answer_problems
-from coordsvc.server.handshakes import AT_ONCE
 from coordsvc.server.tls import http_contexts
+from coordsvc.server.turns import AT_LEAST
 from tests.certificates import authority, signed
 from tests.garbage import left_in_cycles
 
@@ -220,7 +220,7 @@ async def test_who_begins_with_a_handshake_is_answered_over_tls_and_others_in_th
     assert await first_line(address, tls) == b"HTTP/1.1 200 OK\r\n"
 
 
-async def test_handshakes_that_come_at_once_take_turns(site, connect):
+async def test_handshakes_that_come_at_once_take_turns(no_other_work, site, connect):
     door, _, _ = site
     begun, turn = [], 0
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -238,7 +238,7 @@ async def test_handshakes_that_come_at_once_take_turns(site, connect):
         while len(begun) < len(crowd):
             turn += 1
             await asyncio.sleep(0)
-    assert max(map(begun.count, begun)) <= AT_ONCE
+    assert max(map(begun.count, begun)) <= AT_LEAST
 
 
 @pytest.mark.parametrize("said", [b"", b"\x16"], ids=["nothing", "half a handshake"])
