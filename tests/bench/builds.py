@@ -130,6 +130,8 @@ def main(options: argparse.Namespace) -> None:
     require_alike(tree)
     rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
     found: dict[Loop, Pairs] = {loop: [] for loop in chosen(options)}
+    if not found:
+        raise BuildError(f'no row is chosen: they have names like "{name_of(Loop("lock", 1, 1))}"')
     for number in range(1, CLUSTERS + 1):
         with (
             running(tree, options.folder / f"other{number}") as other,

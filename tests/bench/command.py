@@ -16,6 +16,7 @@ from coordsvc.base.compiled import is_compiled
 from tests.bench import (
     against,
     builds,
+    busy,
     crowds,
     failover,
     fanout,
@@ -111,6 +112,7 @@ SUBJECTS: dict[str, tuple[Action, str]] = {
     "churn": (loops, "create and delete"),
     "client": (loops, "what it costs to await calls, beside asking through `submit`"),
     "mixed": (mixed.main, "writes at the leader beside other loads: whether all nodes keep up"),
+    "busy": (busy.main, "what a busy leader still gets done: newcomers, events, a snapshot sent"),
     "watch": (watch, "one write to the last of many watchers"),
     "sessions": (memory.sessions, "10,000 idle sessions: memory, cost while writing"),
     "failover": (failover.main, "outage of writes when the leader is killed, or falls silent"),

@@ -52,6 +52,7 @@ SCENES: Final = {
     "1,000 with 100 watches": Scene(Crowd(1000, watches=100)),
     "10,000 with 10 watches": Scene(Crowd(10_000, watches=10)),
     "1,000 over TLS": Scene(Crowd(1000, watches=1), cluster=SecureNodes),
+    "1,000 who write over TLS": Scene(Crowd(1000, writing=True), cluster=SecureNodes),
     "3,000 over TLS": Scene(Crowd(3000, watches=1), cluster=SecureNodes),
 }
 

@@ -86,6 +86,7 @@ class Generator:
         self._sessions: list[Bare] = []
         self._watching: list[Bare] = []
         self._idle: list[Bare] = []
+        self._pressing: Run | None = None
         self._pinging: asyncio.Task[None] | None = None
 
     async def clients(self, addresses: list[str], count: int) -> list[Client]:
@@ -102,6 +103,28 @@ class Generator:
         await close_clients(self._clients)
         self._clients, self._shape = [], ()
         return {}
+
+    async def connect(self, job: Json) -> Json:
+        """Have so many new clients; tell how long that took."""
+        await self.drop_clients({})
+        began = time.perf_counter()
+        await self.clients(_addresses(job), int(str(job["connections"])))
+        return {"seconds": time.perf_counter() - began}
+
+    async def press(self, job: Json) -> Json:
+        """Have the clients that there are drive a closed loop, until `relent`."""
+        self._pressing = run = Run(job)
+        flow, clients = FLOWS[str(job["workload"])], self._clients
+        for number in range(int(str(job["outstanding"]))):
+            flow(run, clients[number % len(clients)], number).start()
+        return {}
+
+    async def relent(self, _job: Json) -> Json:
+        """End that loop; tell its errors."""
+        assert self._pressing is not None
+        self._pressing.going = False
+        await self._pressing.quiet.wait()
+        return dict(self._pressing.errors)
 
     async def loop(self, job: Json) -> Json:
         """Drive one closed loop."""
@@ -341,6 +364,9 @@ async def serve() -> None:
     proc.raise_file_limit()
     generator, throng = Generator(), Throng()
     jobs: dict[str, Callable[[Json], Coroutine[None, None, Json]]] = {
+        "connect": generator.connect,
+        "press": generator.press,
+        "relent": generator.relent,
         "loop": generator.loop,
         "fill": generator.fill,
         "fanout": generator.fanout,

@@ -97,7 +97,7 @@ async def _probe(leader: int, pids: list[int], door: str, step: Callable[[], obj
     return Seen(read_ms, write_ms, sleep_ms, most[leader], growth)
 
 
-def _take_snapshot(nodes: Nodes, name: str) -> None:
+def take_snapshot(nodes: Nodes, name: str) -> None:
     """Ask for a backup: its answer begins when a snapshot of the present state is written."""
     before = nodes.metric(name, SNAPSHOTS)
     url = f"http://{nodes.nodes[name].plan.http_address}/v1/snapshot"
@@ -108,14 +108,14 @@ def _take_snapshot(nodes: Nodes, name: str) -> None:
 def _take_snapshots(nodes: Nodes) -> None:
     """All at once, as they do by themselves; it is over when the log behind them has gone."""
     with ThreadPoolExecutor() as pool:
-        list(pool.map(partial(_take_snapshot, nodes), nodes.nodes))
+        list(pool.map(partial(take_snapshot, nodes), nodes.nodes))
     time.sleep(AFTERMATH_S)
 
 
 def _leave_behind(nodes: Nodes, generator: LoadGenerator, leader: str, follower: str) -> None:
     nodes.pause(follower)
     generator.run("replace_nodes", addresses=[nodes.address_of(leader)], **_tree(SMALL))
-    _take_snapshot(nodes, leader)
+    take_snapshot(nodes, leader)
     time.sleep(AFTERMATH_S)
 
 
