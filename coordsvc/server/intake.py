@@ -17,8 +17,9 @@ from coordsvc.base import limits
 
 FEW_BYTES: Final = 256
 """Up to this queues only behind its like: a ping, one request, a dozen at worst."""
-FEW_AT_ONCE: Final = 64
-"""So many such reads are taken between two looks at the clock."""
+FEW_AT_ONCE: Final = 512
+"""So many such reads are taken between two looks at the clock, so that a thousand clients seldom
+queue: with 64 they did, which cost them a tenth of their local reads."""
 LITTLE_BYTES: Final = 4 * limits.KIB
 """Up to this does not queue behind bulk."""
 AT_ONCE_BYTES: Final = 16 * limits.KIB

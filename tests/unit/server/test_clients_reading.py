@@ -177,6 +177,8 @@ async def test_the_kernel_holds_little_of_a_zookeeper_client_however_fast_it_has
 
 async def test_few_bytes_from_each_of_very_many_do_not_make_an_endless_round(port, monkeypatch):
     monkeypatch.setattr(intake, "SHARE_MS", 0)
+    monkeypatch.setattr(intake, "FEW_AT_ONCE", 8)
+    port.intake = intake.Intake()
     dialled = [await begin(port) for _ in range(2 * intake.FEW_AT_ONCE)]
     before = port.driver.counters.bytes_in
     for socket in port.sockets:
