@@ -15,6 +15,7 @@ from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints, parse_address
 from coordsvc_client.greeting import Verdict
 from coordsvc_client.moves import Moves
+from coordsvc_client.pace import turn_to_shake_hands
 from coordsvc_client.patience import patience
 from coordsvc_client.tcp import Dial
 
@@ -40,7 +41,7 @@ class Route:
 
     __slots__ = (
         "_connect_s_max", "_conversation", "_dial", "_endpoints", "_escape", "_link", "_loop",
-        "_moves", "_moving", "_next", "fault", "quiet",
+        "_moves", "_moving", "_next", "_queued_for", "fault", "quiet",
     )  # fmt: skip
 
     def __init__(
@@ -65,6 +66,8 @@ class Route:
         self._next: Connection | None = None
         self._moves = Moves()
         self._moving: asyncio.Task[None] | None = None
+        self._queued_for: Address | None = None
+        """Where the move goes, while it awaits its turn to dial."""
         self._escape: asyncio.Task[None] | None = None
 
     def close(self) -> list[asyncio.Task[None]]:
@@ -89,7 +92,8 @@ class Route:
     async def connect(self) -> Connection | None:
         """Return the connection prepared for a move, or a new one, or None if that failed."""
         rounds = self._endpoints.rounds
-        least_s = FIRST_CONNECT_S if self._connect_s_max <= CONNECT_S and not rounds else CONNECT_S
+        least_s = CONNECT_S if self._is_secure or rounds else FIRST_CONNECT_S
+        leader = self._queued_for  # not to be awaited behind those who still have a server
         await self._end_move(min(least_s, self._conversation.timeout_ms / 1000 * MOVE_SHARE))
         prepared, self._next = self._next, None
         if prepared is not None:
@@ -99,7 +103,17 @@ class Route:
                 return prepared
             prepared.drop()
         patience_s = min(least_s * 2 ** min(rounds, 9), self._connect_s_max)
-        return await self._open(self._endpoints.next(), patience_s)
+        await self._await_turn(is_urgent=True)
+        return await self._open(leader or self._endpoints.next(), patience_s)
+
+    @property
+    def _is_secure(self) -> bool:
+        return self._connect_s_max > CONNECT_S
+
+    async def _await_turn(self, *, is_urgent: bool) -> None:
+        """Among thousands this takes seconds, after which there may be no need to dial."""
+        if self._is_secure:
+            await turn_to_shake_hands(is_urgent=is_urgent)
 
     async def _open(self, address: Address, patience_s: float = CONNECT_S) -> Connection | None:
         connection = Connection(self._link, address)
@@ -123,10 +137,10 @@ class Route:
         now = self._link.clock()
         if not self._moves.is_due(leader, where, now):
             return
-        self._moves.tried(now)
         try:
             address = parse_address(where)
         except ValueError:
+            self._moves.tried(now)
             log.warning("the leader's address is no address: %r", where)
             return
         self._moving = self._loop.create_task(self._move(leader, address), name="coordsvc-move")
@@ -134,7 +148,7 @@ class Route:
     async def _move(self, leader: str, address: Address) -> None:
         """Connect to the leader first; then leave the other server at a quiet moment."""
         left, taken = self._link.connection, False
-        opened = await self._open(address)
+        opened = await self._open_leader(leader, address)
         if opened is None:
             return
         try:
@@ -154,12 +168,24 @@ class Route:
             if left is not None:
                 self._link.lost(left)  # also if cancelled: nothing is sent there any more
 
+    async def _open_leader(self, leader: str, address: Address) -> Connection | None:
+        self._queued_for = address
+        try:
+            await self._await_turn(is_urgent=False)
+        finally:
+            self._queued_for = None
+        if self._conversation.cluster.leader not in (leader, ""):
+            self._link.poke()  # to follow the one who leads now
+            return None
+        self._moves.tried(self._link.clock())
+        return await self._open(address)
+
     async def _end_move(self, patience_s: float) -> None:
         """Let a move under way finish rather than dial anew: a leader that stops starts many."""
         moving = self._moving
         if moving is None or moving.done():
             return
-        if self._next is None:
+        if self._next is None and self._queued_for is None:
             with contextlib.suppress(TimeoutError):
                 async with patience(patience_s):
                     await asyncio.wait([moving])
@@ -186,6 +212,9 @@ class Route:
 
     async def _greeted(self, address: Address) -> Connection | None:
         """Return a connection on which a server has let us in, while the old one stays silent."""
+        await self._await_turn(is_urgent=True)
+        if not self._conversation.silence.is_silent:
+            return None
         opened = await self._open(address)
         if opened is None:
             return None
