@@ -83,6 +83,7 @@ PASSED_ON_BYTES_MAX = 2 * MIB  # of those, at the leader or on the way to it; th
 PASSED_ON_COMMANDS_MAX = 4_096  # likewise: so many bytes of tiny ones take seconds to apply
 PEER_FRAME_BYTES_MAX: Final = 16 * MIB
 SNAPSHOT_CHUNK_BYTES = 256 * KIB
+SNAPSHOT_CHUNKS_AT_ONCE_MAX: Final = 4  # from a busy leader: as much as one AppendRequest
 
 # Disk.
 SEGMENT_BYTES: Final = 16 * MIB

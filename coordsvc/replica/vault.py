@@ -40,9 +40,9 @@ class _Sending:
         self._checked = 0
         """All up to here was read in order, and is right."""
 
-    def read(self, offset: int) -> bytes:
+    def read(self, offset: int, size: int) -> bytes:
         """Return a piece. One that goes on where a former transfer ended is not checked here."""
-        piece = self.reader.read(offset, limits.SNAPSHOT_CHUNK_BYTES)
+        piece = self.reader.read(offset, size)
         if offset == self._checked:
             self._checker.feed(piece)
             self._checked += len(piece)
@@ -107,8 +107,8 @@ class Vault:
             raise SnapshotGoneError("there is no snapshot")
         return file, self._store.open_file(file)
 
-    def read(self, wanted: ReadSnapshot) -> tuple[SnapshotMeta, int, bytes]:
-        """Return (what the file stands for, its size, a piece of it).
+    def read(self, wanted: ReadSnapshot, chunks: int = 1) -> tuple[SnapshotMeta, int, bytes]:
+        """Return (what the file stands for, its size, a piece of so many `chunks` of it).
 
         Raises:
             SnapshotGoneError: there is none, or this peer is not being sent that one.
@@ -118,12 +118,13 @@ class Vault:
         if wanted.index == 0:
             self._end_sending(wanted.peer)
             self._sending[wanted.peer] = _Sending(*self.open_latest())
+            chunks = 1  # the peer may hold a part and ask for the rest: the file must stay open
         sending = self._sending.get(wanted.peer)
         if sending is None or wanted.index not in {0, sending.file.index}:
             raise SnapshotGoneError(f"no snapshot at {wanted.index} is on its way")
         file = sending.file
         try:
-            piece = sending.read(wanted.offset)
+            piece = sending.read(wanted.offset, chunks * limits.SNAPSHOT_CHUNK_BYTES)
         except CorruptData:
             self._end_sending(wanted.peer)
             raise

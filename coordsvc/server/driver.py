@@ -44,6 +44,8 @@ MAKING_UP_BYTES: Final = 2 * limits.MIB
 """… or until so much was sent to clients: more would pile up, as if they did not read."""
 SNAPSHOT_LATE_MS: Final = 20
 """A slice of a snapshot that clients have held up for so long may take half of this."""
+MS_PER_CHUNK: Final = 2
+"""For so long that other work has held it up, a piece for a follower has a chunk more."""
 LATE_MS: Final = 50
 """A timer that is so late was held up, and others may have spoken meanwhile."""
 LISTEN_S: Final = 0.001
@@ -244,7 +246,7 @@ class Driver:
         if effects.take_snapshot is not None:
             self._start(self._take_snapshot(effects.take_snapshot))
         for read in effects.read_snapshot:
-            self._start(self._read_snapshot(read))
+            self._start(self._read_snapshot(read, monotonic_ms()))
         for chunk in effects.store_chunk:
             self._start(self._store_chunk(chunk))
 
@@ -348,11 +350,13 @@ class Driver:
         compaction = self.replica.snapshots.compaction
         compaction.lost |= file.index == compaction.last
 
-    async def _read_snapshot(self, wanted: ReadSnapshot) -> None:
+    async def _read_snapshot(self, wanted: ReadSnapshot, asked_at: Millis) -> None:
+        """Each piece takes several rounds of the loop: where they are long, so is the piece."""
         now = monotonic_ms
+        chunks = min(1 + (now() - asked_at) // MS_PER_CHUNK, limits.SNAPSHOT_CHUNKS_AT_ONCE_MAX)
         try:
             meta, total, data = await self._loop.run_in_executor(
-                self._snapshots, self._vault.read, wanted
+                self._snapshots, self._vault.read, wanted, chunks
             )
         except SnapshotGoneError:
             self.replica.snapshots.stop_sending(wanted.peer, now())

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
+from coordsvc.base import limits
 from coordsvc.base.errors import CoordsvcError, CorruptData, DiskFailed, DiskFull
 from coordsvc.base.ids import Millis, NodeId
 from coordsvc.base.vocabulary import codes
@@ -365,8 +366,9 @@ class SimServer:
         self.replica.snapshots.compaction.failed(self.now_ms())
 
     def _read_snapshot(self, wanted: ReadSnapshot) -> None:
+        chunks = 1 + self.now_ms() % limits.SNAPSHOT_CHUNKS_AT_ONCE_MAX  # as busy as may be
         try:
-            meta, total, data = self.vault.read(wanted)
+            meta, total, data = self.vault.read(wanted, chunks)
         except SnapshotGoneError:
             self.replica.snapshots.stop_sending(wanted.peer, self.now_ms())
         except CorruptData:

@@ -279,3 +279,12 @@ def test_a_snapshot_received_for_which_room_runs_out_takes_none(files):
     assert files.names() == []
     files.capacity = 10**6
     assert send(sender, receiver).revision == 10
+
+
+def test_pieces_may_differ_in_length_but_the_first_is_short(files):
+    vault, receiver = vault_on(files), vault_on(SimFiles(random.Random(2)))
+    take(vault, state(6))
+    for offset, chunks in ((0, 999), (50, 2), (150, 1), (200, 999)):
+        meta, total, data = vault.read(ReadSnapshot("b", 6 if offset else 0, offset), chunks)
+        found = receiver.store(StoreChunk("a", meta, offset, total, data))
+    assert receiver.load(found)[1].revision == 6

@@ -8,7 +8,7 @@ import pytest
 
 from coordsvc.base.errors import Fatal
 from coordsvc.replica.applying import PUT_OFF_MAX
-from coordsvc.replica.effects import TakeSnapshot
+from coordsvc.replica.effects import ReadSnapshot, TakeSnapshot
 from coordsvc.server import driver
 from tests.unit.server import test_driver
 
@@ -111,3 +111,13 @@ async def test_a_snapshot_that_clients_hold_up_goes_on_in_longer_slices(
     stand.driver._vault.begin = Mock(return_value=writer)
     await stand.driver._take_snapshot(TakeSnapshot(test_driver.META, Mock(next_chunk=next_chunk)))
     assert written == slices
+
+
+@pytest.mark.parametrize(("held_up_ms", "chunks"), [(1, 1), (2, 2), (900, 4)])
+async def test_a_busy_leader_sends_longer_pieces(rounds, stand, held_up_ms, chunks):
+    wanted = ReadSnapshot("b", 0, 0)
+    stand.driver._vault.read = Mock(return_value=(test_driver.META, 9, b"x"))
+    stand.driver._carry_out(test_driver.effects_of(read_snapshot=[wanted]))
+    rounds.now += held_up_ms
+    await stand.until(lambda: stand.replica.told == ["snapshot_piece"])
+    stand.driver._vault.read.assert_called_once_with(wanted, chunks)
