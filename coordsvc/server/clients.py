@@ -28,6 +28,7 @@ from coordsvc.server.intake import FEW_BYTES, Intake
 from coordsvc.server.kernel_send import KernelSend
 from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
+from coordsvc.server.slices import Slices
 from coordsvc.server.socket_options import bound_unread
 from coordsvc.server.tls import Stranger, name_of, write_in_records
 from coordsvc.server.together import FEW, Together
@@ -35,10 +36,6 @@ from coordsvc.state.acl import Who
 
 CONNECTIONS_MAX: Final = 20_000
 LOOK_S: Final = 2.0
-TOLD_PER_TURN: Final = 64
-"""Connections to which events are sent in one turn of the loop: well under a millisecond."""
-TOLD_PER_TURN_MAX: Final = 256
-"""Up to so many while no client asks or is answered: each turn costs as much as several sends."""
 BYTES_PER_TURN: Final = 2 * limits.MIB
 """Who would be sent something beyond that waits for the next turn: to send a large value to a
 hundred clients in one would keep heartbeats waiting for a second."""
@@ -83,9 +80,7 @@ class ClientPort:
         self._bytes_per_turn = BYTES_PER_TURN
         self.at_once_until = BYTES_PER_TURN
         """Once so many bytes have gone to clients in all, answers wait for the next `flush`."""
-        self._slice = TOLD_PER_TURN
-        self._traffic = -1
-        """Bytes from and to clients when the last slice had left; -1: it was the last of all."""
+        self._slices = Slices()
         driver.flush_clients = self.flush
 
     async def listen(
@@ -145,8 +140,7 @@ class ClientPort:
     def flush(self) -> None:
         """Send what the conversations have gathered: one write per connection and turn.
 
-        Answers go first. Those who are only told of events get them a slice at a time: a
-        thousand writes in one go would keep heartbeats and everybody's requests waiting.
+        Answers go first. Those who are only told of events get them a slice at a time.
         """
         self.at_once_until = self.driver.counters.bytes_out + BYTES_PER_TURN
         if self.zookeeper.surveys:
@@ -167,9 +161,7 @@ class ClientPort:
         if others:
             self.zookeeper.dirty = []
             self.zookeeper.dirty += self._flush(others)
-        if self.hall.told:
-            self._flush_slice(self.hall.told)
-        told = self._flush_slice(self.zookeeper.told) if self.zookeeper.told else []
+        told = self._tell() if self.hall.told or self.zookeeper.told else []
         if others or told:
             self._go_on([*others, *told])
         if self.zookeeper.dirty or self.zookeeper.surveys or self.zookeeper.crowd.waiting:
@@ -188,20 +180,26 @@ class ClientPort:
         later = others.surveys or hall.crowd.waiting or others.crowd.waiting
         return bool(hall.dirty or hall.told or others.dirty or others.told or later)
 
-    def _flush_slice(self, told: deque[T]) -> list[T]:
+    def _tell(self) -> list[Answering]:
+        """Send events to a slice of the clients of each language; return ZooKeeper's."""
         counters = self.driver.counters
-        undisturbed = counters.bytes_in + counters.bytes_out == self._traffic
-        self._slice = min(2 * self._slice, TOLD_PER_TURN_MAX) if undisturbed else TOLD_PER_TURN
+        size = self._slices.size(counters.bytes_in + counters.bytes_out, monotonic_ms())
+        if self.hall.told:
+            self._flush_slice(self.hall.told, size)
+        told = self._flush_slice(self.zookeeper.told, size) if self.zookeeper.told else []
+        if self.hall.told or self.zookeeper.told:
+            self._slices.more_wait(counters.bytes_in + counters.bytes_out, monotonic_ms())
+            self.driver.schedule()
+        return told
+
+    def _flush_slice(self, told: deque[T], size: int) -> list[T]:
         take = told.popleft
-        some = [take() for _ in range(min(self._slice, len(told)))]
+        some = [take() for _ in range(min(size, len(told)))]
         for conversation in some:
             conversation.told = False
         for conversation in reversed(self._flush(some)):
             conversation.told = True
             told.appendleft(conversation)
-        self._traffic = counters.bytes_in + counters.bytes_out if told else -1
-        if told:
-            self.driver.schedule()
         return some
 
     def _flush(self, conversations: list[T]) -> list[T]:
@@ -418,6 +416,8 @@ class ClientSocket(asyncio.Protocol):
     def eof_received(self) -> None:
         """The client has said all; the connection is closed after this."""
         self._port.intake.finish(self)
+        if not self._driver.stopped:
+            self.flush()
 
     def connection_lost(self, _exc: Exception | None) -> None:
         """End the conversation. Right after this the socket is closed, and its number reused."""

@@ -5,7 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from coordsvc.server import clients as module
+from coordsvc.server import clients
+from coordsvc.server import slices as module
 from coordsvc.server.together import FEW
 from tests.unit.server import test_clients
 from tests.unit.server.echo import EchoTalk
@@ -24,6 +25,7 @@ async def test_events_leave_in_slices_that_grow_while_nobody_else_is_served(
 ):
     monkeypatch.setattr(module, "TOLD_PER_TURN", 1)
     monkeypatch.setattr(module, "TOLD_PER_TURN_MAX", 4)
+    monkeypatch.setattr(clients, "monotonic_ms", lambda: 0)
     dialled = [await begin(port) for _ in range(sum(slices))]
     for talk in EchoTalk.made:
         talk.out, talk.told, talk.went_on = b"event", True, 0
@@ -41,6 +43,18 @@ async def test_events_leave_in_slices_that_grow_while_nobody_else_is_served(
         async with asyncio.timeout(5):
             assert await reader.readexactly(5) == b"event"
         writer.close()
+
+
+async def test_both_languages_make_up_for_a_wait(port, monkeypatch):
+    monkeypatch.setattr(module, "TOLD_PER_TURN", 1)
+    monkeypatch.setattr(module, "TOLD_PER_MS_WAITED", 1)
+    for hall in (port.hall, port.zookeeper):
+        hall.told.extend(EchoTalk(hall, "") for _ in range(9))
+    for now, left in ((100, 8), (103, 5), (105, 3)):
+        monkeypatch.setattr(clients, "monotonic_ms", lambda now=now: now)
+        port.driver.counters.bytes_in += 1
+        port.flush()
+        assert len(port.hall.told) == len(port.zookeeper.told) == left
 
 
 @pytest.mark.parametrize("has_kernel", [True, False])

@@ -226,3 +226,12 @@ async def test_a_farewell_that_has_to_wait_is_heard_though_its_connection_is_los
     socket.connection_lost(None)
     assert (talk.closed, talk.gone, port.sockets) == (True, True, {})
     assert talk.out == b"bye", "nothing is written to what is closed"
+
+
+@pytest.mark.parametrize(("stopped", "sent"), [(False, bytes(5) + b"read"), (True, b"")])
+async def test_a_zookeeper_client_that_ends_its_half_is_answered(port, crowded, stopped, sent):
+    socket, _ = crowded(bytes(5))
+    socket.data_received(b"read")
+    port.driver.stopped = stopped
+    socket.eof_received()
+    assert b"".join(call.args[0] for call in socket._transport.write.mock_calls) == sent
