@@ -10,14 +10,14 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from typing import Final
-from weakref import WeakKeyDictionary
+from weakref import WeakValueDictionary, ref
 
 PER_TURN: Final = 16
 """Up to a tenth of a second. With fewer, a loop that has other work would let in too few."""
 
 
 class _Pace:
-    """Keeps no hold on its loop while nobody waits."""
+    """Kept alive by its next turn alone, so it ends with its loop."""
 
     def __init__(self) -> None:
         self._begun = 0
@@ -48,9 +48,9 @@ class _Pace:
                 self._count()
 
 
-_paces: Final[WeakKeyDictionary[asyncio.AbstractEventLoop, _Pace]] = WeakKeyDictionary()
+_paces: Final[WeakValueDictionary[ref[asyncio.AbstractEventLoop], _Pace]] = WeakValueDictionary()
 
 
 async def turn_to_shake_hands(*, is_urgent: bool) -> None:
     """Return when one may begin. Who has no server that answers `is_urgent`, and goes first."""
-    await _paces.setdefault(asyncio.get_running_loop(), _Pace()).wait(is_urgent=is_urgent)
+    await _paces.setdefault(ref(asyncio.get_running_loop()), _Pace()).wait(is_urgent=is_urgent)

@@ -56,6 +56,19 @@ def test_a_loop_that_ends_while_many_wait_is_not_kept():
     assert loop() is None
 
 
+def test_nor_is_one_that_is_closed_without_cancelling_them():
+    async def main():
+        line_up(*[True] * 200)
+
+    loop = asyncio.new_event_loop()
+    loop.run_until_complete(main())
+    loop.close()
+    loop = weakref.ref(loop)
+    gc.collect()
+    gc.collect()
+    assert loop() is None
+
+
 @pytest.fixture
 def waits(monkeypatch):
     """Have each turn come after two seconds; return whether each was urgent."""
