@@ -28,6 +28,8 @@ from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader
 BACKUPS_MAX: Final = 4  # at a time
 WRITE_S: Final = 600.0  # a state that takes longer to be written is beyond what one node can hold
 STALL_S: Final = 60.0  # a client that takes nothing for so long is given up
+PIECE_BYTES: Final = limits.SNAPSHOT_CHUNKS_AT_ONCE_MAX * limits.SNAPSHOT_CHUNK_BYTES
+"""Each visit to a thread takes rounds of the loop, and those of a busy node are long."""
 
 
 class Backup:
@@ -101,14 +103,15 @@ async def _copy(
     offset = 0
     checker: Checker | None = reader.checker()
     while offset < reader.size:
-        piece = await asyncio.to_thread(reader.read, offset, limits.SNAPSHOT_CHUNK_BYTES)
+        piece = await asyncio.to_thread(reader.read, offset, PIECE_BYTES)
         if checker is not None:
             try:
                 await asyncio.to_thread(checker.feed, piece)
             except CorruptData as error:
                 found_damaged(error)
                 checker = None
-        async with asyncio.timeout(STALL_S):
-            await response.write(piece)
+        for at in range(0, len(piece), limits.SNAPSHOT_CHUNK_BYTES):
+            async with asyncio.timeout(STALL_S):
+                await response.write(piece[at : at + limits.SNAPSHOT_CHUNK_BYTES])
         offset += len(piece)
     await response.write_eof()

@@ -10,9 +10,10 @@ from coordsvc.offline.restore import read_backup
 from coordsvc.server.admin import backup as module
 
 
-async def test_a_backup_holds_every_write_before_it(node, tmp_path):
+@pytest.mark.parametrize("size", [1000, 30_000])
+async def test_a_backup_holds_every_write_before_it(node, tmp_path, size):
     for number in range(50):
-        await node.create(f"/a/{number}", b"x" * 1000)
+        await node.create(f"/a/{number}", b"x" * size)
     digest = node.machine.digest
     response = await node.http.get("/v1/snapshot")
     assert response.status == 200
