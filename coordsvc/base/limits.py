@@ -56,6 +56,7 @@ DUE_PER_TICK_MAX: Final = 1_000  # nodes and locks that one tick deals with; the
 # Cursors of paged listings, of one replica.
 CURSORS_MAX: Final = 64
 CURSOR_NAMES_MAX: Final = 2_000_000  # of all but the longest: some 16 MiB of references
+CURSOR_CHANGES_MAX: Final = 10_000  # that a sorted list follows, before another is sorted
 
 # Watches.
 WATCHES_PER_CONNECTION_MAX: Final = 10_000

@@ -38,7 +38,7 @@ from coordsvc.server.disk_room import RoomWatch
 from coordsvc.server.driver import Driver, monotonic_ms, wall_ms
 from coordsvc.server.peers import PeerLinks
 from coordsvc.server.quotas import QuotaWatch
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog

@@ -6,66 +6,32 @@ ZooKeeper a read does not check its path: an odd one simply names no node.
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections import OrderedDict
 from collections.abc import Iterable
 from heapq import nsmallest
+from itertools import accumulate, islice
 
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state.acl import ADMIN, OPERATOR, READ, Acl, Who, entries_of, shown
+from coordsvc.state.acl import ADMIN, OPERATOR, READ, Who, entries_of, shown
 from coordsvc.state.locks import Claim, Lock
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.node_table import NodeTable
+from coordsvc.state.pages import Pages, cursor_of
 from coordsvc.state.sessions import Session
 from coordsvc.state.turn import Outcome
-from coordsvc.state.znode import Znode
 
 _ITEM_BYTES = 150
 """What an item of a listing with data weighs beside its data: its stat, roughly."""
 _CLAIM_BYTES = 50
 """What a claim on a lock weighs beside its texts, roughly."""
+_CHARACTER_BYTES_MAX = 4
+LOOKS_PER_ITEM = 3
+"""To show a child counts as much as to look at so many more."""
 
 _FEW = 1_000
 """So many names may be sorted for an answer that does not show them; more are kept for the next."""
-
-
-class Pages:
-    """Sorted child lists of large nodes, kept while clients page through them.
-
-    A list is named by its path and the node's pzxid, which changes with every child that comes
-    or goes: so the pzxid is the cursor. It means the same on every replica, and readers of one
-    list share it. The oldest lists go first when there are too many. The longest may be of any
-    length: to sort millions of names anew for each page would keep everybody waiting for minutes.
-    """
-
-    def __init__(self) -> None:
-        self._lists: OrderedDict[tuple[str, Index], tuple[list[str], Acl | None]] = OrderedDict()
-        self._names = 0
-
-    def find(self, path: str, cursor: Index, who: Who = OPERATOR) -> list[str] | None:
-        """Return the sorted paths of the children of `path` at `cursor`, if kept for `who`."""
-        listed, rules = self._lists.get((path, cursor), (None, None))
-        if listed is None or (rules is not None and not rules.allows(who, READ)):
-            return None
-        self._lists.move_to_end((path, cursor))
-        return listed
-
-    def keep(self, path: str, cursor: Index, listed: list[str], rules: Acl | None = None) -> None:
-        """Keep a list for the next page, with the `rules` of its node, which it may outlive."""
-        if (path, cursor) in self._lists:
-            before = self._lists[path, cursor][0]
-            if len(before) == len(listed):
-                return
-            self._names -= len(before)
-        self._lists[path, cursor] = listed, rules
-        self._names += len(listed)
-        names_max = limits.CURSOR_NAMES_MAX + max(len(each) for each, _ in self._lists.values())
-        while len(self._lists) > limits.CURSORS_MAX or self._names > names_max:
-            _, (dropped, _) = self._lists.popitem(last=False)
-            self._names -= len(dropped)
 
 
 def get(machine: StateMachine, path: str, who: Who = OPERATOR) -> Outcome:
@@ -125,63 +91,53 @@ def children(
     if _is_denied(machine, path, who):
         return codes.DENIED, None
     node = machine.tree.nodes.get(path)
-    if cursor and (node is None or _cursor_of(node) != cursor):
-        listed = pages.find(path, cursor, who)
-        if listed is None:
+    if cursor and (node is None or cursor_of(node) != cursor):
+        listing = pages.find(path, cursor, who)
+        if listing is None:
             return codes.CURSOR_LOST, None
     elif node is None:
         return codes.NO_NODE, None
     else:
-        cursor = _cursor_of(node)
-        listed = pages.find(path, cursor)
-        # What is planted (`special`) comes without a new pzxid.
-        if listed is None or len(listed) != len(node.children or ()):
-            listed = sorted(node.children or ())
-    start = bisect_right(listed, paths.join(path, after)) if after is not None else 0
-    items: list[Value]
+        listing = pages.present(machine, path, node)
+        cursor = listing.last
+    listed = listing.at(cursor, "" if after is None else paths.join(path, after))
     if with_data:
-        items, stop = _with_data(machine.tree.nodes, listed, start, _bounded(limit), who)
+        items, is_last = _with_data(machine.tree.nodes, listed, _bounded(limit), who)
     else:
-        stop = _fitting(listed, start, min(start + _bounded(limit), len(listed)))
-        items = [paths.name_of(child) for child in listed[start:stop]]
-    is_last = stop == len(listed)
-    if not is_last or len(listed) - len(items) > _FEW:
-        pages.keep(path, cursor, listed, node.acl if node is not None else None)
+        items, is_last = _names(path, listed, _bounded(limit))
+    if not is_last or listing.count - len(items) > _FEW:
+        pages.keep(listing)
+    pages.effort += listing.effort + len(items) * LOOKS_PER_ITEM
+    listing.effort = 0
     return codes.OK, (items, 0 if is_last else cursor)
 
 
-def _cursor_of(node: Znode) -> Index:
-    """Return the pzxid, but not the 0 of a planted node: that would mean the last page."""
-    return node.pzxid or 1
-
-
-def _fitting(listed: list[str], start: int, stop: int) -> int:
-    """Return where a page of paths that may end at `stop` ends for its bytes' sake."""
-    if (stop - start) * limits.PATH_BYTES_MAX <= limits.PAGE_BYTES_MAX:
-        return stop
-    room = limits.PAGE_BYTES_MAX
-    for at in range(start, stop):
-        room -= len(listed[at].encode())
-        if room < 0:
-            return max(at, start + 1)
-    return stop
+def _names(parent: str, listed: Iterable[str], count_max: int) -> tuple[list[Value], bool]:
+    """Return the names of the first paths, up to a count and a size, and whether that is all."""
+    some = list(islice(listed, count_max + 1))
+    if sum(map(len, some)) * _CHARACTER_BYTES_MAX > limits.PAGE_BYTES_MAX:
+        sizes = accumulate(map(len, map(str.encode, some)))
+        fitting = next((at for at, s in enumerate(sizes) if s > limits.PAGE_BYTES_MAX), count_max)
+        count_max = max(fitting, 1)
+    start = len(paths.join(parent, ""))
+    return [child[start:] for child in some[:count_max]], len(some) <= count_max
 
 
 def _with_data(
-    nodes: NodeTable, listed: list[str], start: int, count_max: int, who: Who
-) -> tuple[list[Value], int]:
-    """Return the items from `start`, up to a count and a size, and the place behind them."""
+    nodes: NodeTable, listed: Iterable[str], count_max: int, who: Who
+) -> tuple[list[Value], bool]:
+    """The same with data and stats, of those that are still there and that `who` may read."""
     items: list[Value] = []
     size = 0
-    for at in range(start, len(listed)):
-        node = nodes.get(listed[at])
+    for child in listed:
+        node = nodes.get(child)
         if node is None or (node.acl is not None and not node.acl.allows(who, READ)):
             continue
-        size += _ITEM_BYTES + len(listed[at]) + (len(node.data) if node.data is not None else 0)
+        size += _ITEM_BYTES + len(child) + (len(node.data) if node.data is not None else 0)
         if len(items) == count_max or (items and size > limits.PAGE_BYTES_MAX):
-            return items, at
-        items.append((paths.name_of(listed[at]), node.data, node.stat()))
-    return items, len(listed)
+            return items, False
+        items.append((paths.name_of(child), node.data, node.stat()))
+    return items, True
 
 
 def lock(machine: StateMachine, path: str, who: Who = OPERATOR) -> Outcome:

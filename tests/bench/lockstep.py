@@ -25,7 +25,7 @@ from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.state.machine import StateMachine
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.requests import Done
 from coordsvc_client.wire import codes, ops

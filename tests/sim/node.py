@@ -26,7 +26,7 @@ from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.vault import SnapshotGoneError, Vault
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotStore, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog
 from tests.sim.client_port import ClientPort, ClientStream

@@ -14,7 +14,7 @@ from coordsvc.protocols.native.events import EventEncoder
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import Names
 from coordsvc.replica.replica import Replica
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc.watch.missed import Missed
 from coordsvc_client.wire import ops
 

@@ -22,12 +22,13 @@ def must_wait(hall: Hall, read: Read) -> bool:
 
 def packed_answer(hall: Hall, read: Read, who: Who) -> bytes:
     """Return the answer to a listing, and take from this turn's room what it has cost."""
-    machine = hall.replica.machine
+    machine, before = hall.replica.machine, hall.pages.effort
     code, value = answer(machine, hall.pages, read, who)
     if code:
         hall.count_failure(code)
     message = pack((read.serial, code, machine.revision, value))
-    hall.crowd.room -= len(message) + _extent_of(machine, read) * LOOK_BYTES
+    looks = hall.pages.effort - before if read.op == ops.CHILDREN else _extent_of(machine, read)
+    hall.crowd.room -= len(message) + looks * LOOK_BYTES
     return message
 
 

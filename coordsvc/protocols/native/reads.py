@@ -11,7 +11,7 @@ from coordsvc.protocols.native.greeting import Hello
 from coordsvc.state import queries
 from coordsvc.state.acl import Who
 from coordsvc.state.machine import StateMachine
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.wire import codes, ops
 
 

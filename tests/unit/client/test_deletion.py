@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import queries, versions
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.pages import Pages
 from coordsvc_client import deletion
 
 BOUND = 5  # nodes that go at once, here
@@ -15,7 +16,7 @@ class Service:
     """A state machine behind requests, and what somebody else does between them."""
 
     def __init__(self, paths):
-        self.machine, self.pages, self.others = StateMachine(), queries.Pages(), []
+        self.machine, self.pages, self.others = StateMachine(), Pages(), []
         self.machine._set_version(versions.NEWEST)
         self.asked = 0
         self.most = 0

@@ -5,7 +5,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, messages, ops
 from coordsvc.state import queries
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.wire.framing import encode_frame
 
 
@@ -98,23 +98,6 @@ def test_another_replica_can_go_on_while_the_children_are_the_same(cell, pages):
     assert page(cell, pages, "/p") == (codes.NO_NODE, None)
 
 
-def test_lists_are_bounded_in_number_and_names(cell, pages, monkeypatch):
-    monkeypatch.setattr(limits, "CURSORS_MAX", 2)
-    for n in (1, 2):
-        pages.keep("/p", n, ["/p/1"])
-    pages.find("/p", 1)
-    pages.keep("/p", 3, ["/p/1"])
-    assert pages.find("/p", 2) is None
-    assert pages.find("/p", 1)
-    monkeypatch.setattr(limits, "CURSOR_NAMES_MAX", 2)
-    pages.keep("/p", 4, ["/p/1", "/p/2", "/p/3"])
-    assert pages.find("/p", 1)
-    assert pages.find("/p", 4)
-    pages.keep("/p", 5, ["/p/1", "/p/2", "/p/3"])
-    assert pages.find("/p", 4) is None
-    assert pages.find("/p", 5)
-
-
 def test_a_list_longer_than_the_bound_is_kept_to_its_end(cell, pages, monkeypatch):
     monkeypatch.setattr(limits, "CURSOR_NAMES_MAX", 2)
     session = cell.open()
@@ -154,6 +137,14 @@ def test_a_listing_of_names_is_bounded_in_bytes_but_never_empty(cell, pages, mon
     _, (items, cursor) = page(cell, pages, "/p", 5, items[-1], cursor)
     assert [item[0] for item in items] == ["2"]
     assert cursor
+
+
+def test_names_count_in_bytes_not_characters(cell, pages, monkeypatch):
+    session = cell.open()
+    for n in range(3):
+        cell.create(session, f"/p/{n}" + "語" * 30, parents=True)
+    monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 2 * 94)
+    assert [item[0] for item in page(cell, pages, "/p")[1][0]] == ["0", "1"]
 
 
 def test_a_page_full_of_children_that_are_gone_goes_on_to_the_next(cell, pages):

@@ -5,7 +5,7 @@ import pytest
 
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.protocols.alone import Alone

@@ -5,7 +5,7 @@ import pytest
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.watching import RESYNC, Watch
 from coordsvc_client.wire import ops

@@ -51,6 +51,15 @@ def test_what_is_looked_at_counts_although_it_is_not_shown(house, guests):
     assert [len(guest.sent()) for guest in guests[:2]] == [1, 0]
 
 
+def test_what_is_sorted_already_does_not_count_again(house, guests):
+    page = (ops.CHILDREN, "/many", 1, "7", 0, False)
+    guests[0].read(*page, consistency=ops.STALE)
+    house.hall.crowd = Crowd(100)
+    for guest in guests[1:3]:
+        guest.read(*page, consistency=ops.STALE)
+    assert [len(guest.sent()) for guest in guests[1:3]] == [1, 1]
+
+
 def test_short_reads_and_writes_pass_them(house, guests):
     house.hall.crowd.room, guest = 0, guests[0]
     long = guest.read(*NAMES)

@@ -4,7 +4,7 @@ import pytest
 
 from coordsvc.protocols.native.reads import BadReadError, Read, Watch, answer, read_request
 from coordsvc.state.machine import StateMachine
-from coordsvc.state.queries import Pages
+from coordsvc.state.pages import Pages
 from coordsvc_client.wire import codes, ops
 
 
