@@ -8,12 +8,14 @@ when to look: that an event is missed costs time, never a change.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from heapq import nsmallest
 from typing import Final, NamedTuple
 
-from coordsvc.base.paths import looks_sequential
+from coordsvc.base.paths import ROOT, looks_sequential, parent_of
 from coordsvc.cli.migration import report as kinds
+from coordsvc.cli.migration.lineage import Lineage
 from coordsvc.cli.migration.nodes import (
     Asks,
     Listed,
@@ -81,6 +83,7 @@ class Mirror:
         self._progress = progress
         self._sequences_max = sequences_max
         self._seen: dict[str, Seen] = {}
+        self._lineage = Lineage()  # of these; `Seen.children` lacks those that have come since
         self._reconnects_checked = 0
         self.report = Report()
         self.differences = 0
@@ -108,10 +111,7 @@ class Mirror:
                 below += self._look_at(batch, alive)
                 self._progress()
             level = below
-        hidden = self._hidden()
-        self._remove(
-            path for path in self._seen if path not in alive and not path.startswith(hidden)
-        )
+        self._remove(path for path in self._seen if path not in alive and not self._is_hidden(path))
         self.report.sweeps += 1
 
     def _require_same_source(self) -> None:
@@ -138,9 +138,14 @@ class Mirror:
         """
         self._seen = {path: seen._replace(mzxid=-1) for path, seen in self._seen.items()}
 
-    def _hidden(self) -> tuple[str, ...]:
-        """Return how the paths begin of what nobody tells whether it is at the source."""
-        return tuple(f"{path.rstrip('/')}/" for path in self.report.left.get(kinds.UNREADABLE, {}))
+    def _is_hidden(self, path: str) -> bool:
+        """Tell whether it is below what cannot be read: nobody tells if it is at the source."""
+        unreadable = self.report.left.get(kinds.UNREADABLE, {})
+        while unreadable and path != ROOT:
+            path = parent_of(path)
+            if path in unreadable:
+                return True
+        return False
 
     def touch(self, paths: Iterable[str]) -> None:
         """Carry what has become of single nodes, as a watch has told.
@@ -148,18 +153,17 @@ class Mirror:
         A node that has come brings those below it, and one above it that was not there yet.
         """
         self.differences = 0
-        todo = sorted({path for path in paths if self._is_ours(path)})
+        todo = deque(sorted({path for path in paths if self._is_ours(path)}))
         gone: list[str] = []
         while todo:
-            batch, todo = todo[:BATCH], todo[BATCH:]
+            batch = [todo.popleft() for _ in range(min(BATCH, len(todo)))]
             alive: set[str] = set()
             below = self._look_at(batch, alive)
             new = [path for path in below if self._seen.get(path, _UNSURE) is _UNSURE]
             gone += (path for path in batch if path not in alive and path in self._seen)
             todo += new
             self._progress()
-        orphans = [path for path in self._seen if path.startswith(tuple(f"{top}/" for top in gone))]
-        self._remove({*gone, *orphans})
+        self._remove(path for path in self._lineage.subtrees(gone) if path in self._seen)
 
     def _is_ours(self, path: str) -> bool:
         inside = self._top in {"/", path} or path.startswith(f"{self._top}/")
@@ -229,6 +233,7 @@ class Mirror:
             carried.append((path, listed))
         for path, _ in carried:
             self._seen.setdefault(path, _UNSURE)
+            self._lineage.add(path)
         for (path, listed), node, written in zip(
             carried, wanted, self._target.write(wanted), strict=True
         ):
@@ -262,6 +267,7 @@ class Mirror:
                 self.differences += 1
                 self.report.forget(path)
                 del self._seen[path]
+                self._lineage.remove(path)
             self._progress()
 
     def _there(self, path: str) -> str:
@@ -274,7 +280,6 @@ class Mirror:
     def find_extras(self, *, prune: bool) -> None:
         """Report, or with `prune` delete, what is only at the target."""
         found: list[str] = []
-        hidden = self._hidden()
         level = [self._top]
         while level:
             below: list[str] = []
@@ -283,7 +288,7 @@ class Mirror:
                 for path, listed in zip(batch, list_nodes(self._target_now, there), strict=True):
                     if isinstance(listed, int) or listed.stat.ephemeral_owner:
                         continue
-                    if path.startswith(hidden) and path != self._top:
+                    if self._is_hidden(path):
                         continue
                     if path not in self._seen and path != self._top and not self._was_left(path):
                         found.append(path)

@@ -9,6 +9,7 @@ from coordsvc.cli.migration.mirror import Mirror, SourceReplacedError
 from coordsvc.cli.migration.zkclient import ZkGone
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.records import AclEntry
+from tests.bench.counting import Instructions
 from tests.unit.cli.migration.fakezookeeper import FakeZooKeeper
 
 BOB = AclEntry(31, "digest", "bob:aGFzaA==")
@@ -409,3 +410,18 @@ def test_a_source_that_has_come_back_empty_takes_nothing_along(source, target, t
     with pytest.raises(SourceReplacedError, match="without /app"):
         copy.sweep()
     assert "/app/a" in target.nodes
+
+
+def test_a_delete_is_carried_without_a_look_at_the_other_nodes(source, target):
+    copy, costs = mirror(source, target), []
+    for others in (1, 300):
+        for number in range(others):
+            source.put(f"/app/{number}")
+        source.put(f"/app/gone/{others}")
+        copy.sweep()
+        source.remove("/app/gone")
+        with Instructions() as instructions:
+            copy.touch(["/app/gone"])
+        assert below(target) == below(source)
+        costs.append(instructions.count)
+    assert costs[0] == costs[1]
