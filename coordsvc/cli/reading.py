@@ -128,15 +128,24 @@ def _children(
 def items(
     connection: Connection, options: Shared, path: str, consistency: int, *, with_stat: bool
 ) -> Iterator[object]:
-    """Yield all children page by page: names, or with `with_stat` [name, data, stat]."""
+    """Yield all children page by page: names, or with `with_stat` [name, data, stat].
+
+    Those that come and go meanwhile may be among them or not.
+    """
     after, cursor = None, 0
     while True:
-        answer = connection.call(
-            ops.CHILDREN,
-            *(path, PAGE_ITEMS, after, cursor, with_stat),
-            timeout_s=options.timeout_s,
-            consistency=consistency,
-        )
+        try:
+            answer = connection.call(
+                ops.CHILDREN,
+                *(path, PAGE_ITEMS, after, cursor, with_stat),
+                timeout_s=options.timeout_s,
+                consistency=consistency,
+            )
+        except CallFailed as error:
+            if error.code != codes.CURSOR_LOST or not cursor:
+                raise
+            cursor = 0
+            continue
         page, next_cursor, *_ = answers.array(answer.value)
         items = answers.array(page)
         yield from items
@@ -179,7 +188,12 @@ def _walk(
     drawn: list[str] = []
 
     def descend(top: str) -> None:
-        children = list(_children(connection, options, top, consistency))
+        try:
+            children = list(_children(connection, options, top, consistency))
+        except CallFailed as error:
+            if error.code != codes.NO_NODE or top == path:
+                raise
+            children = []  # deleted since its parent was listed
         branches.append((top, children[::-1]))
 
     descend(path)

@@ -70,6 +70,21 @@ def test_tree_draws_what_is_below(ctl, tree):
     assert ctl("tree", "/a").stdout.splitlines() == ["/a", "└─ b  5 B"]
 
 
+def refuse(server, code, when):
+    listing = server.answers[ops.CHILDREN]
+    server.answers[ops.CHILDREN] = lambda asked: (code, None) if when(asked) else listing(asked)
+
+
+def test_ls_goes_on_behind_the_last_name_when_its_cursor_is_lost(ctl, tree):
+    refuse(tree, codes.CURSOR_LOST, lambda asked: asked[3])
+    assert ctl("ls").stdout == "a\nc\n"
+
+
+def test_tree_goes_on_past_a_node_that_is_deleted_meanwhile(ctl, tree):
+    refuse(tree, codes.NO_NODE, lambda asked: asked[0] == "/a")
+    assert ctl("tree").stdout.splitlines() == ["/", "├─ a  5 B", "└─ c  5 B"]
+
+
 def test_of_what_is_not_there_no_tree_is_begun(ctl, server):
     server.answers[ops.CHILDREN] = (codes.NO_NODE, None)
     result = ctl("tree", "/none")
