@@ -1,6 +1,7 @@
-"""The names of a node's children, packed once for all who ask until one comes or goes.
+"""The names of a node's children, packed once for all who ask, and amended as they come and go.
 
 A children watch tells only that something has changed: each of its clients then asks for all names.
+So do the recipes for locks and queues, after each step.
 """
 
 from __future__ import annotations
@@ -10,20 +11,28 @@ from typing import Final, NamedTuple
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Index
-from coordsvc.base.paths import ROOT
+from coordsvc.base.paths import ROOT, name_of, parent_of
+from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.crowd import FEW
-from coordsvc.protocols.zookeeper.jute import INT, pack_vector
+from coordsvc.protocols.zookeeper.jute import INT, pack_string, pack_vector
+from coordsvc.state.events import Event
 from coordsvc.state.history import History
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
 
 KEPT_BYTES: Final = 400
 """What it takes to keep a listing, beside its names and its path."""
+PASSES_MAX: Final = 8
+"""To go through all packed names so often takes about as long as to pack them."""
+NAMES_PER_EVENT: Final = 2
+"""To look at an event takes as long as to pack so many names."""
 
 
 class _Kept(NamedTuple):
     as_of: tuple[Index, int]
     """The node's pzxid, and how many children it had: an import adds them without a new pzxid."""
+    revision: Index
+    """When it was last asked for."""
     packed: bytes
     size: int
     """Bytes, with its path and what it takes to keep it."""
@@ -47,16 +56,53 @@ class Listings:
         if machine.history is not self._history:  # a rebuilt state has another, and it is small
             self._history, self._kept, self._bytes = machine.history, OrderedDict(), 0
         as_of, kept = (node.pzxid, count), self._kept.pop(path, None)
+        packed = None
         if kept is not None:
             self._bytes -= kept.size
-        if kept is None or kept.as_of != as_of:
-            packed = _packed(path, node)
-            kept = _Kept(as_of, packed, len(packed) + len(path) + KEPT_BYTES)
+            packed = kept.packed if kept.as_of == as_of else _caught_up(machine, path, kept, count)
+        packed = packed or _packed(path, node)
+        kept = _Kept(as_of, machine.revision, packed, len(packed) + len(path) + KEPT_BYTES)
         self._kept[path] = kept
         self._bytes += kept.size
         while self._bytes > limits.LISTINGS_BYTES_MAX:
             self._bytes -= self._kept.popitem(last=False)[1].size
-        return kept.packed
+        return packed
+
+
+def _caught_up(machine: StateMachine, path: str, kept: _Kept, count: int) -> bytes | None:
+    """Return the vector of the `count` present names; None if it is to be packed anew."""
+    missed = machine.history.count_since(kept.revision)
+    if missed is None or missed * NAMES_PER_EVENT > count:
+        return None
+    events = [
+        event
+        for event in machine.history.since(kept.revision) or []
+        if event.kind != ops.CHANGED and parent_of(event.path) == path
+    ]
+    if kept.as_of[1] + sum(1 if event.kind == ops.CREATED else -1 for event in events) != count:
+        return None
+    names = bytearray(memoryview(kept.packed)[INT.size :])
+    return b"".join((INT.pack(count), memoryview(names))) if _amend(names, events) else None
+
+
+def _amend(names: bytearray, events: list[Event]) -> bool:
+    """Add and remove packed names; False if that was given up.
+
+    A name is found nowhere but in its place: each length begins with zeros, and no name has any.
+    """
+    passes = 0
+    for event in events:
+        name = pack_string(name_of(event.path))
+        if event.kind == ops.CREATED:
+            names.extend(name)
+            continue
+        place = names.find(name)
+        if place:  # the first, as of a queue, goes without moving the others
+            passes += 1
+        if place < 0 or passes > PASSES_MAX:
+            return False
+        del names[place : place + len(name)]
+    return True
 
 
 def _packed(path: str, node: Znode) -> bytes:
