@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import OrderedDict
+from itertools import takewhile
 from typing import Final
 
 from mypy_extensions import mypyc_attr
@@ -82,11 +83,15 @@ class Lock:
     def position(self, request: Index) -> int:
         """Return at which place of the queue `request`, which is in it, waits; 1 is next.
 
-        After a change of the leader thousands ask: the queue is listed once for all of them. Its
-        length and last request tell whether it is still the same, since requests never come back.
+        After a change of the leader thousands ask: the queue is listed once for all of them, and
+        followed at its ends. Requests never come back, so its length tells if others have left.
         """
         queue, listed = self.queue, self._listed
-        if listed is None or len(listed) != len(queue) or listed[-1] != next(reversed(queue)):
+        if listed is not None:
+            last = listed[-1]
+            listed += sorted(takewhile(lambda newer: newer > last, reversed(queue)))
+            del listed[: bisect_left(listed, next(iter(queue)))]
+        if listed is None or len(listed) != len(queue):
             listed = self._listed = list(queue)
         return bisect_left(listed, request) + 1
 

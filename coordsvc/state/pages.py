@@ -8,7 +8,7 @@ None of this is part of the replicated state.
 
 from __future__ import annotations
 
-from bisect import bisect_right, insort
+from bisect import bisect_left, bisect_right, insort
 from collections import OrderedDict
 from collections.abc import Iterator
 from itertools import chain
@@ -40,8 +40,8 @@ class Listing:
     """The children that one node has had under one ACL, from cursor `first` to cursor `last`."""
 
     __slots__ = (
-        "_changes", "_flips", "_identity", "_paths", "count", "effort", "first", "last", "path",
-        "revision", "rules",
+        "_changes", "_flips", "_identity", "_least", "_paths", "count", "effort", "first", "last",
+        "path", "revision", "rules",
     )  # fmt: skip
 
     def __init__(self, path: str, node: Znode, revision: Index) -> None:
@@ -61,6 +61,8 @@ class Listing:
         self._flips: dict[str, list[Index]] = {}
         """Of a child that was not always there, when it came, went, came again, and so on."""
         self._changes = 0
+        self._least = self._paths[0] if self._paths else ""
+        """No child at `last` comes before it: the head of a queue is behind all that were taken."""
 
     @property
     def weight(self) -> int:
@@ -69,7 +71,10 @@ class Listing:
 
     def at(self, cursor: Index, after: str) -> Iterator[str]:
         """Return the paths behind the path `after` that were children at `cursor`."""
-        return chain.from_iterable(self._steps(cursor, bisect_right(self._paths, after)))
+        start = bisect_right(self._paths, after)
+        if cursor == self.last:
+            start = bisect_left(self._paths, self._least, start)
+        return chain.from_iterable(self._steps(cursor, start))
 
     def _steps(self, cursor: Index, start: int) -> Iterator[list[str]]:
         flips = self._flips
@@ -91,6 +96,8 @@ class Listing:
                 return False
             self.last, self.count = cursor, count
             self._follow(machine.history.since(self.revision) or [])
+            if self._least in self._flips:
+                self._least = next(self.at(cursor, ""), self._least)
         self.revision = machine.revision
         return True
 
@@ -105,6 +112,7 @@ class Listing:
                 new.append(event.path)
             self._flips.setdefault(event.path, [0]).append(min(event.revision, self.last))
             self._changes += 1
+            self._least = min(self._least, event.path)
         if len(new) <= INSERTS_MAX:
             for child in new:
                 insort(self._paths, child)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits
@@ -16,6 +17,10 @@ NOTHING: Final[list[Reply]] = []
 
 ERA_BITS: Final = 32
 """A connection of a session has so many bits for its serials; those above count eras."""
+
+
+def _serial_of(reply: Reply) -> Serial:
+    return reply[0]
 
 
 class Replies:
@@ -64,4 +69,6 @@ class Replies:
 
     def recall(self, serial: Serial) -> Reply | None:
         """Return the answer that `serial` got; None if it is no longer remembered."""
-        return next((reply for reply in self.kept if reply[0] == serial), None)
+        kept = self.kept
+        place = bisect_left(kept, serial, key=_serial_of)
+        return kept[place] if place < len(kept) and kept[place][0] == serial else None

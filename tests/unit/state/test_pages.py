@@ -179,3 +179,19 @@ def test_a_list_that_has_made_room_is_gone(cell, monkeypatch):
     first = parent.listing()
     other.begin()
     assert parent.listing() is not first
+
+
+def test_the_head_of_a_queue_is_not_sought_among_those_that_were_taken(cell, monkeypatch):
+    monkeypatch.setattr(module, "STEP", 2)
+    parent, efforts = Parent(cell, 100), set()
+    cursor = parent.begin()
+    for number in range(40):
+        before = parent.pages.effort
+        cell.delete(parent.session, f"/p/{number:03}")
+        assert parent.page(1)[0] == [f"{number + 1:03}"]
+        efforts.add(parent.pages.effort - before)
+    assert len(efforts) == 1
+    assert parent.page(1, cursor)[0] == ["000"]
+    for urgent in ("020", "0"):
+        parent.add(urgent)
+        assert parent.page(1)[0] == [urgent]

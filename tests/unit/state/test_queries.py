@@ -257,6 +257,16 @@ def test_who_waits_for_another_lock_does_not_have_a_queue_listed_anew(cell):
     assert listings[0] is listings[2] is not None
 
 
+def test_a_queue_that_moves_on_is_not_listed_anew(cell):
+    session, listings = cell.open(), []
+    for holder in [cell.acquire(session, "/l").revision for _ in range(4)]:
+        cell.release(session, "/l", holder)
+        last = [cell.acquire(session, "/l").revision for _ in range(2)][-1]
+        assert queries.lock_state(cell.machine, "/l", last)[1][3] == 4 + len(listings)
+        listings.append(cell.machine.locks.by_path["/l"]._listed)
+    assert listings[0] is listings[-1]
+
+
 def test_a_token_is_valid_while_its_claim_holds(cell):
     session = cell.open()
     held = cell.acquire(session, "/l").revision

@@ -3,6 +3,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.replies import NOTHING, Replies
+from tests.bench.counting import Instructions
 
 
 def test_a_retry_gets_the_first_answer_and_has_no_effect(cell):
@@ -76,3 +77,12 @@ def test_sessions_without_answers_share_nothing_that_changes():
     other.begin_era()
     assert (len(NOTHING), len(other.kept), len(Replies().kept)) == (0, 0, 0)
     assert one.kept is not NOTHING
+
+
+def test_an_answer_is_recalled_without_a_look_at_all_others():
+    replies = Replies()
+    for serial in range(1, 1_001):
+        replies.remember((serial, 0, serial, None))
+    with Instructions() as instructions:
+        assert replies.recall(500) == (500, 0, 500, None)
+    assert instructions.count < 200
