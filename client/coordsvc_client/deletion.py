@@ -80,7 +80,10 @@ def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) 
         elif at == 0:
             return count  # deleting the parent will say what is wrong with it
         elif outcomes[at][0] == codes.NO_NODE:  # somebody else was quicker
-            todo.append(group[: at - 1] + group[at:])
+            rest = group[: at - 1] + group[at:]
+            # If again, maybe at the head of a queue, and so each time: the later half goes first.
+            half = 0 if len(group) == len(doomed) else len(rest) // 2
+            todo += [rest[:half], rest[half:]]
         else:
             size = max(at - 1, 1)  # so many were in order
             parts = [group[start : start + size] for start in range(0, len(group), size)]

@@ -20,6 +20,7 @@ class Service:
         self.machine._set_version(versions.NEWEST)
         self.asked = 0
         self.most = 0
+        self.page = 3
         for path in paths:
             self.write(ops.CREATE, path, b"", 0, False, True, 0, [])
 
@@ -42,7 +43,7 @@ class Service:
             self.machine,
             self.pages,
             path,
-            limit=min(limit, 3),
+            limit=min(limit, self.page),
             after=after,
             cursor=cursor,
             with_data=with_data,
@@ -103,6 +104,14 @@ def test_one_that_has_gone_already_does_not_part_the_others():
     service.others = [(ops.DELETE, "/a/0"), (ops.CREATE, "/b")]  # the last one comes first
     assert service.delete("/a") == 300
     assert service.asked == 100 + 100 + 1 + 1
+
+
+def test_a_queue_goes_although_its_head_is_taken_before_each_request():
+    queue = [f"/a/{n:04}" for n in range(500)]
+    service = Service(queue)
+    service.page, service.others = 500, [(ops.DELETE, path) for path in reversed(queue)]
+    assert service.delete("/a") > 450
+    assert service.asked < 50
 
 
 @pytest.mark.parametrize(
