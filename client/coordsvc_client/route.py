@@ -119,7 +119,11 @@ class Route:
         connection = Connection(self._link, address)
         try:
             async with patience(patience_s):
-                await self._dial(lambda: connection, address.host, address.port)
+                try:
+                    await self._dial(lambda: connection, address.host, address.port)
+                except asyncio.CancelledError:
+                    connection.drop()  # uvloop closes the socket without telling its TLS
+                    raise
         except (OSError, TimeoutError, ValueError) as error:  # ValueError: no name of a host
             self.fault = f"{address}: {str(error) or 'no answer'}"
             log.debug("cannot connect to %s", self.fault)

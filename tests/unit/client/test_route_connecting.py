@@ -1,5 +1,7 @@
 import asyncio
+import itertools
 import sys
+from unittest.mock import Mock
 
 import pytest
 
@@ -176,3 +178,20 @@ async def test_a_move_that_fails_without_waiting_is_tried_again():
         cluster.down.clear()
         await asyncio.sleep(60)
         assert c.address.host == "n2"
+
+
+@virtual
+async def test_a_connection_that_is_given_up_just_as_it_is_made_is_aborted():
+    """Or uvloop's TLS goes on to write to a socket that is closed, and logs a fatal error."""
+    cluster, transport = FakeCluster(("n1", "n2")), Mock()
+    dial, attempts = cluster.dial, itertools.count()
+
+    async def too_late(factory, host, port):
+        if next(attempts) == 0:
+            factory().connection_made(transport)
+            await asyncio.sleep(60)
+        return await dial(factory, host, port)
+
+    cluster.dial = too_late
+    async with await cluster.connect():
+        transport.abort.assert_called_once()
