@@ -106,6 +106,11 @@ class WatchStream:
             if caller.error is not None:
                 raise caller.error
 
+    @property
+    def has_overflowed(self) -> bool:
+        """Whether the consumer was too slow, so that a `resync` follows the events that wait."""
+        return self._inbox.watch is None and self._inbox.fault is None and not self._closed
+
     def pending(self) -> int:
         """Return how many events are here already; 1 if only the error that ended the watch is.
 

@@ -181,10 +181,12 @@ class WatchTable:
         if watch_id not in self._by_id:  # ended meanwhile, which the server must not hear before
             if code == codes.OK:
                 self._disarm(watch_id)
-        elif code == codes.OK and isinstance(value, int):
+        elif code != codes.OK:
+            self.receive_lost(watch_id, code, str(value))
+        elif isinstance(value, int):
             watch.start(value, shown=self.shown)
         else:
-            self.receive_lost(watch_id, code, str(value))
+            self.receive_lost(watch_id, codes.MALFORMED, "the server has named no revision")
 
     def _disarm(self, watch_id: int) -> None:
         request = self._requests.read(ops.UNWATCH, (watch_id,), ignore, consistency=ops.SEQUENTIAL)

@@ -60,25 +60,31 @@ async def follow_children(client: TreeClient, path: str) -> AsyncIterator[dict[s
     """Yield the children of `path` by path: as they are, and again after each change.
 
     What changes while the caller is busy is put together. After a cut in the history everything
-    is read again. The dictionary is the caller's.
+    is read again. The dictionary is the caller's. A watch stands until the iterator is closed.
     """
     while True:
-        try:
-            nodes, revision = await read_children(client, path)
-        except CoordError as error:
-            if not error.retryable and error.code != codes.CURSOR_LOST:
-                raise
-            await asyncio.sleep(PAUSE_S)
-            continue
-        yield dict(nodes)
-        changed = False
-        async with client.watch(path, recursive=True, since=revision) as events:
+        # The watch comes first: the history of a busy cluster is shorter than a slow listing.
+        async with client.watch(path, recursive=True) as events:
+            nodes, revision = await _read_in_time(client, path)
+            yield dict(nodes)
+            changed = False
             async for event in events:
-                if event.kind is EventKind.RESYNC:
+                if event.kind is EventKind.RESYNC or events.has_overflowed:
                     break
                 parent, _, name = event.path.rpartition("/")
-                if name and parent == path.rstrip("/"):
+                if name and parent == path.rstrip("/") and event.revision > revision:
                     changed = apply(nodes, event) or changed
                 if changed and not events.pending():
                     changed = False
                     yield dict(nodes)
+
+
+async def _read_in_time(client: TreeClient, path: str) -> tuple[dict[str, Node], int]:
+    """Do as `read_children` does; try as long as it takes."""
+    while True:
+        try:
+            return await read_children(client, path)
+        except CoordError as error:
+            if not error.retryable and error.code != codes.CURSOR_LOST:
+                raise
+        await asyncio.sleep(PAUSE_S)

@@ -18,6 +18,7 @@ def test_the_blocking_client_has_the_same_names(server):
         ops.LOCK_GET: (codes.OK, ["/l", [], [], 0]),
         ops.TOKEN_GET: (codes.STALE_TOKEN, None),
         ops.BREAK: (codes.OK, 2),
+        ops.WATCH: (codes.OK, 7),
     }
     with sync.connect(server.endpoint, name="script") as c:
         assert c.state is State.CONNECTED
@@ -52,6 +53,12 @@ def test_a_watch_stands_before_anything_else_is_asked(server):
     server.answers[ops.WATCH] = (codes.BAD_PATH, "no path")
     with sync.connect(server.endpoint) as c, pytest.raises(BadRequest, match="no path"):
         c.watch("a")
+
+
+def test_a_watch_that_is_answered_with_nonsense_fails(server):
+    server.answers[ops.WATCH] = (codes.OK, None)
+    with sync.connect(server.endpoint) as c, pytest.raises(BadRequest, match="no revision"):
+        c.watch("/a")
 
 
 def test_a_watch_that_no_server_takes_up_is_given_up_like_any_call(server):
