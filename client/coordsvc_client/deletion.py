@@ -15,6 +15,7 @@ Request: TypeAlias = tuple[int, tuple[object, ...]]
 Reply: TypeAlias = tuple[int, object]
 """The code and the value of the answer."""
 Steps: TypeAlias = Generator[Request, Reply, int]
+_Outcomes: TypeAlias = tuple[bool, list[Reply]]
 
 EXPECTED: Final = frozenset({codes.OK, codes.NO_NODE, codes.TOO_MANY, codes.CURSOR_LOST})
 """Replies with another code are the caller's to raise: that ends the deletion where it is."""
@@ -31,18 +32,7 @@ def in_portions(path: str, version: int, guards: list[object]) -> Steps:
     check = [ops.CHECK_VERSION, path, version]
     count = 0
     while True:
-        after: str | None = None
-        cursor = 0
-        while True:
-            code, value = yield ops.CHILDREN, (path, TOGETHER, after, cursor, False)
-            if code != codes.OK:
-                break  # it has gone, or the listing has: the next step begins anew
-            names, cursor = cast("tuple[list[str], int]", value)
-            above = "" if path == "/" else path
-            count += yield from _siblings([f"{above}/{name}" for name in names], check, guards)
-            if not cursor or not names:
-                break
-            after = names[-1]
+        count += yield from _children(path, check, guards)
         code, value = yield ops.DELETE, (path, version, True, guards)
         if code == codes.OK:
             return count + cast("int", value)
@@ -58,6 +48,24 @@ def has_deleted(op: int, reply: Reply) -> bool:
     return cast("tuple[bool, object]", value)[0] if op == ops.TXN else op == ops.DELETE
 
 
+def _children(path: str, check: list[object], guards: list[object]) -> Steps:
+    """Go once through the children of a node, and delete them."""
+    count = 0
+    after: str | None = None
+    cursor = 0
+    while True:
+        code, value = yield ops.CHILDREN, (path, TOGETHER, after, cursor, False)
+        if code != codes.OK:
+            break  # it has gone, or the listing has: the next step begins anew
+        names, cursor = cast("tuple[list[str], int]", value)
+        above = "" if path == "/" else path
+        count += yield from _siblings([f"{above}/{name}" for name in names], check, guards)
+        if not cursor or not names:
+            break
+        after = names[-1]
+    return count
+
+
 def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) -> Steps:
     """Delete nodes with all below them; together, as far as that goes."""
     count = 0
@@ -66,14 +74,14 @@ def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) 
         group = todo.pop()
         if len(group) < 2:
             for path in group:
-                count += yield from _one(path, guards)
+                count += yield from _one(path, check, guards)
             continue
         deletes = [[ops.DELETE, path, -1, True, guards] for path in group]
         code, value = yield ops.TXN, ([], [check, *deletes], [])
         if code != codes.OK:
             todo += [[path] for path in reversed(group)]
             continue
-        _, outcomes = cast("tuple[bool, list[tuple[int, object]]]", value)
+        _, outcomes = cast("_Outcomes", value)
         at = next((at for at, (code, _) in enumerate(outcomes) if code not in _UNDONE), None)
         if at is None:
             count += sum(cast("int", gone) for _, gone in outcomes[1:])
@@ -91,11 +99,20 @@ def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) 
     return count
 
 
-def _one(path: str, guards: list[object]) -> Steps:
-    code, value = yield ops.DELETE, (path, -1, True, guards)
-    if code == codes.TOO_MANY:
-        return (yield from in_portions(path, -1, guards))
-    return cast("int", value) if code == codes.OK else 0
+def _one(path: str, check: list[object], guards: list[object]) -> Steps:
+    """Delete a node with all below it, as long as the top has its version."""
+    count, deletion = 0, (path, -1, True, guards)
+    while True:
+        code, value = yield ops.TXN, ([], [check, [ops.DELETE, *deletion]], [])
+        if code == codes.OK:
+            (checked, _), (code, value) = cast("_Outcomes", value)[1]
+            if checked not in _UNDONE:
+                return count
+        if code not in EXPECTED:
+            code, value = yield ops.DELETE, deletion  # by itself, its error is raised by the caller
+        if code != codes.TOO_MANY:
+            return count + (cast("int", value) if code == codes.OK else 0)
+        count += yield from _children(path, check, guards)
 
 
 _UNDONE: Final = frozenset({codes.OK, codes.ROLLED_BACK})

@@ -124,6 +124,22 @@ def test_nothing_goes_if_the_condition_does_not_hold(version, guards, code):
     assert len(service.machine.tree) == (22 if code else 1)
 
 
+@pytest.mark.parametrize("requests", range(1, 12))
+def test_no_more_goes_at_any_depth_once_the_version_has_changed(requests):
+    service = Service([f"/a/{n}/{m}" for n in range(2) for m in range(10)])
+    answer, sizes = service.answer, []
+
+    def after_a_change(*request):
+        if service.asked == requests:
+            service.write(ops.PUT, "/a", b"new", False, [])
+            sizes.append(len(service.machine.tree))
+        return answer(*request)
+
+    service.answer = after_a_change
+    assert service.delete("/a", 0) == "bad_version"
+    assert sizes == [len(service.machine.tree)]
+
+
 def test_what_may_not_go_is_said_and_stays():
     service = Service([f"/a/{n}/x" for n in range(20)])
     command = msgpack.packb([0, [ops.OPEN_SESSION, 0, 0, b"p", 10_000, "", "-"]])
