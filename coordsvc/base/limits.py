@@ -64,6 +64,7 @@ PATH_WATCHES_PER_CONNECTION_MAX: Final = 500_000  # ZooKeeper's have no bound, a
 QUOTA_TEXT_BYTES_MAX = 256  # read for each write below a quota; four numbers take half
 HISTORY_EVENTS_MAX = 10_000  # kept for watchers that come back
 HISTORY_BYTES_MAX: Final = 16 * MIB  # of the data those events carry
+STILL_NODES_MAX = 2_000  # of a subtree, looked at for a watch from before those events
 TOLD_PER_ENTRY_MAX: Final = 100_000  # times that one entry's events are told: a fifth of a second
 OUTBOX_BYTES_MAX: Final = 8 * MIB  # unsent bytes of one connection before its watches are cut
 ANSWER_BYTES_PER_TURN_MAX: Final = 256 * KIB  # for one ZooKeeper client: names take long to list

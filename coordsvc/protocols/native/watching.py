@@ -13,6 +13,7 @@ from coordsvc.replica.ports import Client
 from coordsvc.state.acl import READ, Acl, Who
 from coordsvc.state.events import Event
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.stillness import stillness_of
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
 
@@ -20,6 +21,8 @@ _EVENT_BYTES: Final = 128
 """To tell an event takes as long as to pack so many bytes of a listing."""
 _RESUME_BYTES: Final = 1_024
 """The same for a watch that comes back, also if it has missed nothing: a fleet has 100,000."""
+_LOOK_BYTES: Final = 48
+"""The same for finding that one node has not changed."""
 
 
 def must_wait(hall: Hall, watch: Watch) -> bool:
@@ -45,7 +48,9 @@ def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]
             watch.since, watch.mode, watch.path, history=history, applied=applied
         )
     if missed is None:
-        raise Refused(codes.COMPACTED, "the history has nothing from there on")
+        if not _has_missed_nothing(hall, client, watch):
+            raise Refused(codes.COMPACTED, "the history has nothing from there on")
+        missed = []
     hall.crowd.room -= len(missed) * _EVENT_BYTES
     start = watch.since or replica.applied
     if not replica.watches.add(
@@ -53,6 +58,17 @@ def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]
     ):
         raise Refused(codes.TOO_MANY, "too many watches")
     return start, missed
+
+
+def _has_missed_nothing(hall: Hall, client: Client, watch: Watch) -> bool:
+    # A revision from before the session (its id is that of its opening) may be of another cluster,
+    # or of what was lost when this one was restored from a backup.
+    machine, session = hall.replica.machine, client.session
+    if session not in machine.sessions.by_id or not session <= watch.since <= hall.replica.applied:
+        return False
+    is_still, looks = stillness_of(machine.tree.nodes, watch.mode, watch.path, watch.since)
+    hall.crowd.room -= looks * _LOOK_BYTES
+    return is_still
 
 
 def censored(machine: StateMachine, missed: list[Event], who: Who) -> list[Event]:

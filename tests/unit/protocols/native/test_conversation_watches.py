@@ -121,3 +121,41 @@ def test_of_a_long_past_only_what_may_wait_is_looked_at(guest, monkeypatch):
     heard = guest.hear()
     assert len(offered) == 2
     assert [each[1] for each in heard if each[0] == ops.WATCH_LOST] == watches
+
+
+@pytest.fixture
+def long_ago(house, guest):
+    """A revision before the history, since which /busy has changed, and /still has not."""
+    guest.put("/still")
+    guest.hear()
+    since = house.replica.applied
+    guest.put("/busy")
+    guest.hear()
+    house.replica.machine.history.forget(house.replica.applied)
+    return since
+
+
+def resumed(guest, path, since):
+    guest.read(ops.WATCH, path, ops.WATCH_SUBTREE, since, False)
+    return guest.hear()[0][1]
+
+
+def test_a_watch_that_has_missed_nothing_needs_no_history(guest, long_ago):
+    assert resumed(guest, "/busy", long_ago) == codes.COMPACTED
+    assert resumed(guest, "/still", long_ago + 1_000) == codes.COMPACTED
+    assert resumed(guest, "/still", long_ago) == codes.OK
+    guest.put("/still")
+    assert guest.hear()[0][2:4] == [ops.CHANGED, "/still"]
+
+
+@pytest.mark.parametrize("session", [0, ops.NO_SESSION])
+def test_only_an_older_session_shows_that_a_revision_is_of_this_cluster(house, long_ago, session):
+    other = house.guest()
+    other.hello(session=session)
+    assert resumed(other, "/still", long_ago) == codes.COMPACTED
+
+
+def test_to_find_that_nothing_was_missed_takes_from_the_share_of_a_turn(house, guest, long_ago):
+    house.hall.crowd.room = room = 1_000_000
+    assert resumed(guest, "/still" * 100, long_ago) == codes.OK
+    assert house.hall.crowd.room < room - 10_000
