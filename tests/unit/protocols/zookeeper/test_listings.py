@@ -40,7 +40,9 @@ def test_the_node_is_not_kept_alive():
     assert sys.getrefcount(node) == references
 
 
-def test_a_child_that_takes_the_place_of_another_is_seen(guest):
+@pytest.mark.parametrize("history", [1, 1_000])
+def test_a_child_that_takes_the_place_of_another_is_seen(guest, monkeypatch, history):
+    monkeypatch.setattr(limits, "HISTORY_EVENTS_MAX", history)
     fill(guest, NAMES)
     assert names_in(guest.children("/a").body) == NAMES
     guest.delete("/a/n0")
