@@ -183,7 +183,7 @@ async def test_a_move_that_fails_without_waiting_is_tried_again():
 @virtual
 async def test_a_connection_that_is_given_up_just_as_it_is_made_is_aborted():
     """Or uvloop's TLS goes on to write to a socket that is closed, and logs a fatal error."""
-    cluster, transport = FakeCluster(("n1", "n2")), Mock()
+    cluster, transport = FakeCluster(("n1", "n2")), Mock(abort=Mock(return_value=None))
     dial, attempts = cluster.dial, itertools.count()
 
     async def too_late(factory, host, port):
