@@ -25,7 +25,8 @@ class Starter:
 
     def __init__(self, folder):
         self.folder = folder / "data"
-        client, peer, http = free_ports(3)
+        # Together: drawn later, a spare one could be the HTTP port, which a node opens last.
+        client, peer, http, *self.spare = free_ports(5)
         self.options = {
             "node": "n1",
             "cluster": "test",
@@ -101,8 +102,8 @@ def test_a_port_in_use_is_named_with_the_option_that_moves_it(starter, door):
 def test_two_processes_never_share_a_folder(starter):
     first = starter.serves()
     code, said = starter.fails(
-        client_address="127.0.0.1:{}".format(*free_ports(1)),
-        peer_address="127.0.0.1:{}".format(*free_ports(1)),
+        client_address=f"127.0.0.1:{starter.spare[0]}",
+        peer_address=f"127.0.0.1:{starter.spare[1]}",
     )
     assert code == SETUP
     assert str(starter.folder) in said
