@@ -17,6 +17,7 @@ from coordsvc_client.errors import (
     SessionExpired,
     Timeout,
     Unavailable,
+    error_for,
 )
 from coordsvc_client.model import (
     Consistency,
@@ -338,6 +339,11 @@ class TreeClient(SessionClient):
                 request = steps.send((code, value))
             except StopIteration as done:
                 return cast("int", done.value)
+            except deletion.PortionRefused as refused:
+                failure = error_for(refused.code, refused.text, path=path)
+                if is_begun:
+                    failure.add_note(_PARTLY_GONE)
+                raise failure from None
 
     def txn(self) -> Txn:
         """Start a transaction: gather operations, then `await ... .commit()`."""

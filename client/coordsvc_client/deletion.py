@@ -23,11 +23,24 @@ TOGETHER: Final = 500
 """So many children go with one request, if they have few descendants."""
 
 
+class PortionRefused(Exception):
+    """A transaction was answered, but its delete has failed; the caller's to raise as its own."""
+
+    def __init__(self, code: int, value: object) -> None:
+        self.code = code
+        self.text = value if isinstance(value, str) else ""
+        super().__init__(code, self.text)
+
+
 def in_portions(path: str, version: int, guards: list[object]) -> Steps:
     """Delete a node that has `version` (-1: any) and all below it; return how many nodes went.
 
     Children go before their parents. What is created below it meanwhile goes too. Each portion is
     done only while `guards` hold, and the node has the version.
+
+    Raises:
+        PortionRefused: something may not be deleted; that ends the deletion where it is.
+
     """
     check = [ops.CHECK_VERSION, path, version]
     count = 0
@@ -101,15 +114,15 @@ def _siblings(doomed: Sequence[str], check: list[object], guards: list[object]) 
 
 def _one(path: str, check: list[object], guards: list[object]) -> Steps:
     """Delete a node with all below it, as long as the top has its version."""
-    count, deletion = 0, (path, -1, True, guards)
+    count = 0
     while True:
-        code, value = yield ops.TXN, ([], [check, [ops.DELETE, *deletion]], [])
+        code, value = yield ops.TXN, ([], [check, [ops.DELETE, path, -1, True, guards]], [])
         if code == codes.OK:
             (checked, _), (code, value) = cast("_Outcomes", value)[1]
             if checked not in _UNDONE:
                 return count
         if code not in EXPECTED:
-            code, value = yield ops.DELETE, deletion  # by itself, its error is raised by the caller
+            raise PortionRefused(code, value)
         if code != codes.TOO_MANY:
             return count + (cast("int", value) if code == codes.OK else 0)
         count += yield from _children(path, check, guards)

@@ -143,22 +143,30 @@ def _remove(connection: Connection, options: Shared, wanted: tuple[str, int, boo
         if error.code != codes.TOO_MANY or not recursive:
             raise
     steps = deletion.in_portions(path, version, guards)
-    (op, arguments), is_begun = next(steps), False
-    while True:
-        reply: deletion.Reply
-        try:
-            reply = codes.OK, connection.call(op, *arguments, timeout_s=options.timeout_s).value
-        except CallFailed as error:
-            if error.code not in deletion.EXPECTED:
-                if is_begun:
-                    tell(f"coordctl: a part of {path} is removed; of the rest:")
-                raise
-            reply = error.code, None
-        is_begun = is_begun or deletion.has_deleted(op, reply)
-        try:
-            op, arguments = steps.send(reply)
-        except StopIteration as done:
-            return answers.number(done.value)
+    request, is_begun = next(steps), False
+    try:
+        while True:
+            reply = _reply_to(connection, request, options.timeout_s)
+            is_begun = is_begun or deletion.has_deleted(request[0], reply)
+            request = steps.send(reply)
+    except StopIteration as done:
+        return answers.number(done.value)
+    except (CallFailed, deletion.PortionRefused) as error:
+        if is_begun:
+            tell(f"coordctl: a part of {path} is removed; of the rest:")
+        raise CallFailed(error.code, error.text) from error
+
+
+def _reply_to(
+    connection: Connection, request: deletion.Request, timeout_s: float
+) -> deletion.Reply:
+    op, arguments = request
+    try:
+        return codes.OK, connection.call(op, *arguments, timeout_s=timeout_s).value
+    except CallFailed as error:
+        if error.code not in deletion.EXPECTED:
+            raise
+        return error.code, None
 
 
 @click.command(params=parameters())

@@ -350,3 +350,18 @@ async def test_a_delete_in_portions_does_not_deny_what_has_gone(has_gone, error,
             await c.delete("/a", recursive=True)
     said = [str(caught.value), *getattr(caught.value, "__notes__", ())]
     assert ("a part of the subtree" in "".join(said)) is has_gone
+
+
+@pytest.mark.parametrize("has_gone", [False, True])
+@virtual
+async def test_a_portion_that_was_refused_is_not_sent_again_without_its_condition(has_gone):
+    done = [(1, (["x"], 1)), (1, (True, [(0, None), (0, 1)]))] * has_gone
+    refused = (False, [(codes.ROLLED_BACK, None), (codes.STALE_TOKEN, "too old")])
+    answers = [CoordError(code=codes.TOO_MANY), *done, (1, (["y"], 0)), (1, refused), (1, 1)]
+    async with await FakeCluster().connect() as c:
+        with (
+            patch.object(c, "request", side_effect=answers),
+            pytest.raises(StaleToken, match="too old") as caught,
+        ):
+            await c.delete("/a", version=0, recursive=True)
+    assert hasattr(caught.value, "__notes__") is has_gone

@@ -80,6 +80,8 @@ class Service:
                 request = steps.send((code, value))
         except StopIteration as done:
             return done.value
+        except deletion.PortionRefused as refused:
+            return codes.NAMES[refused.code]
 
 
 CREATED = (b"", 0, False, True, 0, [])
