@@ -81,8 +81,14 @@ class Resolution:
         if self._is_known():
             return
         self.places = None
-        self.done_fd, self._tell_fd = os.pipe()
-        threading.Thread(target=self._work, daemon=True).start()
+        try:
+            self.done_fd, self._tell_fd = os.pipe()
+            threading.Thread(target=self._work, daemon=True).start()
+        except (OSError, RuntimeError) as error:  # no descriptor or thread is to be had at present
+            if self.done_fd >= 0:
+                os.close(self._tell_fd)
+            self.close()
+            self.places, self.fault = [], f"{self._host} cannot be looked up: {error}"
 
     def _is_known(self) -> bool:
         return bool(self.places)

@@ -15,7 +15,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeAlias
 
@@ -23,6 +22,7 @@ from coordsvc.base.errors import CoordsvcError, DiskFailed, DiskFull, Fatal
 from coordsvc.base.ports import Logger
 from coordsvc.replica.effects import LogReset, Write
 from coordsvc.server.kernel_sync import KernelSync
+from coordsvc.server.threads import started_pool
 from coordsvc.storage.wal import WriteAheadLog
 
 Job: TypeAlias = Write | LogReset | int
@@ -62,7 +62,7 @@ class LogWriter:
         self._written = written
         self._failed = failed
         self._loop = asyncio.get_running_loop()
-        self._pool = ThreadPoolExecutor(1, thread_name_prefix="log")
+        self._pool = started_pool("log")
         self._kernel = KernelSync.open(self._loop, self._on_synced) if kernel_sync else None
         self._jobs: list[Job] = []
         self._syncing = 0

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Protocol
 
 from coordsvc.base import limits
@@ -25,6 +24,7 @@ from coordsvc.replica.vault import SnapshotGoneError, Vault
 from coordsvc.server.allocator import trimmer
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk import Job, LogWriter
+from coordsvc.server.threads import started_pool
 from coordsvc.state.image import Capture
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog
@@ -116,7 +116,7 @@ class Driver:
         self._log = log
         self._on_fatal = on_fatal
         self._loop = asyncio.get_running_loop()
-        self._snapshots = ThreadPoolExecutor(1, thread_name_prefix="snapshots")
+        self._snapshots = started_pool("snapshots")
         self._tasks: set[asyncio.Task[None]] = set()
         self.scheduled = False
         """Whether a turn comes soon."""

@@ -8,11 +8,12 @@ import importlib
 import signal
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
 from coordsvc.base.errors import DiskFull, Fatal
 from coordsvc.base.ports import Logger
-from coordsvc.server import allocator, descriptors, logs, tls
+from coordsvc.server import allocator, descriptors, logs, threads, tls
 from coordsvc.server.config import Settings
 from coordsvc.server.notify import READY, STOPPING, notify
 from coordsvc.server.overview import Overview
@@ -27,6 +28,7 @@ LED_POLL_S: Final = 0.02
 async def serve(settings: Settings, log: Logger) -> int:
     """Run one node until a signal or a fatal error; return the exit code."""
     loop = asyncio.get_running_loop()
+    loop.set_default_executor(threads.started_pool("odd jobs", threads.ODD_JOBS_MAX))
     server = Server(settings, log)
     server.hall.status = lambda: native_status(server)
     overview = Overview(server)
@@ -105,12 +107,15 @@ def run(settings: Settings, warnings: Sequence[str] = ()) -> int:
     descriptors.raise_limit()
     if not settings.http_tls:
         tls.do_without_system_authorities()
-    with asyncio.Runner(loop_factory=_loop_factory()) as runner:
-        try:
-            return runner.run(serve(settings, log))
-        except (Fatal, DiskFull) as error:  # a start may need room for a segment of the log
-            log.error("this node cannot run", reason=str(error))  # noqa: TRY400 - says all
-            return EXIT_FATAL
+    runner = asyncio.Runner(loop_factory=_loop_factory())
+    try:
+        return runner.run(serve(settings, log))
+    except (Fatal, DiskFull) as error:  # a start may need room for a segment of the log
+        log.error("this node cannot run", reason=str(error))  # noqa: TRY400 - says all
+        return EXIT_FATAL
+    finally:
+        with suppress(RuntimeError):  # no thread to await the others with: the exit awaits them
+            runner.close()
 
 
 def _loop_factory() -> type[asyncio.AbstractEventLoop] | None:

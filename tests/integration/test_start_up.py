@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import socket
 import subprocess
 import sys
 import time
+from urllib.request import urlopen
 
 import pytest
 
@@ -18,6 +20,15 @@ pytestmark = pytest.mark.integration
 
 MAY_PASS, SETUP, FATAL = 1, 2, 70
 START_S = 15.0
+NO_MORE_THREADS = """
+import os, threading
+def start(thread, start=threading.Thread.start):
+    if os.path.exists({flag!r}):
+        raise RuntimeError("can't start new thread")
+    start(thread)
+threading.Thread.start = start
+"""
+"""As at a limit on processes, which would not hold for root."""
 
 
 class Starter:
@@ -187,3 +198,15 @@ def test_a_flipped_byte_in_a_closed_log_stops_the_start_and_names_the_place(tmp_
     assert log.name in said
     assert "byte" in said or "offset" in said
     assert "empty" in said, "it says how the node is rebuilt"
+
+
+def test_a_node_that_has_started_needs_no_more_threads(tmp_path, monkeypatch):
+    limit = tmp_path / "reached"
+    (tmp_path / "sitecustomize.py").write_text(NO_MORE_THREADS.format(flag=str(limit)))
+    monkeypatch.setenv("PYTHONPATH", os.pathsep.join([str(tmp_path), *sys.path]))
+    with Cluster(tmp_path / "cluster", nodes=1) as cluster:
+        limit.touch()
+        with urlopen(f"http://{cluster.plans[0].http_address}/v1/snapshot", timeout=10) as backup:
+            assert backup.read()
+        assert cluster.terminate("n1") == 0
+        assert "Traceback" not in cluster.logs()

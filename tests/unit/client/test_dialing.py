@@ -1,6 +1,8 @@
 import select
 import socket
 import threading
+from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -189,3 +191,16 @@ def test_what_cannot_be_the_name_of_a_host_is_passed_over(host, listener):
     connected = advance(dialer, 0) or advance(dialer, 1_000)
     connected.close()
     dialer.close()
+
+
+@pytest.mark.parametrize(
+    ("lacking", "error"), [("os.pipe", OSError), ("threading.Thread.start", RuntimeError)]
+)
+def test_a_name_that_cannot_be_looked_up_at_present_is_tried_again(listener, lacking, error):
+    dialer = Dialer([f"localhost:{listener.getsockname()[1]}"])
+    open_before = set(Path("/dev/fd").iterdir())
+    with patch(lacking, side_effect=error("no more")):
+        assert dialer.advance(0) is None
+    assert dialer.fault == "localhost cannot be looked up: no more"
+    assert set(Path("/dev/fd").iterdir()) <= open_before
+    advance(dialer, dialer.deadline()).close()
