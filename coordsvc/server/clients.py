@@ -220,10 +220,11 @@ class ClientPort:
         return left
 
     def _look_after(self) -> None:
-        """End connections that neither greet nor let go, so that idle ones cannot fill the port."""
+        """End connections that neither greet nor let go, lest they fill the port; drop caches."""
         now = monotonic_ms()
         for each in list(self.sockets):
             each.end_if_idle(now)
+        self.hall.missed.tidy()
         self._timer = self._loop.call_later(LOOK_S, self._look_after)
 
     async def close(self) -> None:

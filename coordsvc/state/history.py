@@ -28,11 +28,13 @@ class History:
     filled with `_GONE` and cut off later, many at once: that is not free either.
     """
 
-    __slots__ = ("_bytes", "_counts_acls", "_events", "_first", "compacted")
+    __slots__ = ("_bytes", "_counts_acls", "_events", "_first", "compacted", "identity")
 
     def __init__(self) -> None:
         self.compacted: Index = 0
         """The revision of the latest event that was dropped."""
+        self.identity = object()
+        """For who must notice that the state was rebuilt, without keeping the old events alive."""
         self._events: list[Event] = []
         self._first = 0
         """Where in the list the oldest event is."""

@@ -19,7 +19,6 @@ from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.acl import OPERATOR, READ, Who
 from coordsvc.state.events import Event
-from coordsvc.state.history import History
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
 
@@ -135,12 +134,12 @@ class Pages:
         self._kept: OrderedDict[Listing, None] = OrderedDict()
         self._latest: dict[str, Listing] = {}
         """Those of them that may catch up."""
-        self._history: History | None = None
+        self._history: object = None
 
     def present(self, machine: StateMachine, path: str, node: Znode) -> Listing:
         """Return a listing whose last cursor is the present one of `node`, which is at `path`."""
-        if machine.history is not self._history:  # the state is rebuilt, maybe since it was wrong
-            self._history = machine.history
+        if machine.history.identity is not self._history:  # rebuilt, maybe since it was wrong
+            self._history = machine.history.identity
             self._latest.clear()
         listing = self._latest.get(path)
         if listing is not None and listing.catch_up(machine, node):

@@ -23,7 +23,7 @@ from coordsvc.state.locks import Claim, Lock, LockTable
 from coordsvc.state.results import Applied
 from coordsvc.state.sessions import Session, SessionTable
 from coordsvc.state.tree import PROTECTED, Tree
-from coordsvc.state.znode import Znode
+from coordsvc.state.znode import FIT_EVERY, Znode
 
 ShortWay: TypeAlias = Callable[
     ["ShortWays", Session, Serial, list[object], Index, Millis], Applied | None
@@ -175,8 +175,8 @@ class ShortWays:
             del nodes.first[path]
             nodes.count -= 1
         del children[path]
-        if not children:
-            parent.children = None
+        if len(children) % FIT_EVERY == 0:
+            parent.fit_children()
         parent.pzxid = index
         if node.owner:
             self._sessions.follow(event)

@@ -22,7 +22,7 @@ from coordsvc.state.events import Event
 from coordsvc.state.node_table import NodeTable
 from coordsvc.state.sweep import Row, TreeSweep
 from coordsvc.state.turn import Outcome, Turn
-from coordsvc.state.znode import Numbers, Znode
+from coordsvc.state.znode import FIT_EVERY, Numbers, Znode
 
 ANY_VERSION: Final = -1
 
@@ -189,8 +189,8 @@ class Tree:
         del self.nodes[path]
         assert parent.children is not None, "a parent knows its children"
         del parent.children[path]
-        if not parent.children:
-            parent.children = None
+        if len(parent.children) % FIT_EVERY == 0:
+            parent.fit_children()
         parent.pzxid = turn.revision
         if self._journal is not None:
             self._journal.append((path, node, None))
@@ -411,8 +411,8 @@ class Tree:
         parent = self.nodes[paths.parent_of(path)]
         assert parent.children is not None, "a parent knows its children"
         del parent.children[path]
-        if not parent.children:
-            parent.children = None
+        if len(parent.children) % FIT_EVERY == 0:
+            parent.fit_children()
 
 
 _Change = tuple[str, Znode, Numbers | None]

@@ -18,6 +18,11 @@ STAT_AVERSION: Final = 7
 STAT_OWNER: Final = 8
 STAT_KIND: Final = 11
 
+FIT_EVERY: Final = 64
+"""Whenever the children have become a multiple of this, it is time for `fit_children`."""
+BYTES_PER_CHILD_MAX: Final = 1024
+"""Some thirty times what a full dict takes: so few are left that their copy holds nobody up."""
+
 Numbers: TypeAlias = tuple[bytes | None, int, int, int, int, int, int, Acl | None]
 """What of a node can change, except its children."""
 
@@ -92,6 +97,14 @@ class Znode:
             self.kind,
             self.ttl_ms,
         )
+
+    def fit_children(self) -> None:
+        """Give back the room of children that have gone: a dict keeps it, and a walk crosses it."""
+        children = self.children
+        if not children:
+            self.children = None
+        elif children.__sizeof__() > len(children) * BYTES_PER_CHILD_MAX:
+            self.children = dict(children.items())  # a plain copy may be a clone, with all the room
 
     def numbers(self) -> Numbers:
         """Return everything about the node that can change, except its children."""

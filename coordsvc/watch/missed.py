@@ -27,13 +27,14 @@ class Missed:
     against ten thousand events would keep everybody waiting for seconds.
     """
 
-    __slots__ = ("_applied", "_history", "_indexes", "_looks")
+    __slots__ = ("_applied", "_history", "_indexes", "_is_in_use", "_looks")
 
     def __init__(self) -> None:
         self._applied: Index = -1
-        self._history: History | None = None
+        self._history: object = None
         self._indexes: dict[int, _Index] = {}  # by mode, as of that revision
         self._looks = 0
+        self._is_in_use = False
 
     def since(
         self, revision: Index, mode: int, path: str, *, history: History, applied: Index
@@ -45,9 +46,10 @@ class Missed:
         count = history.count_since(revision)
         if count is None or revision > applied:
             return None
-        if applied != self._applied or history is not self._history:
+        if applied != self._applied or history.identity is not self._history:
             self._catch_up(history, applied)
         self._looks += count
+        self._is_in_use = self._is_in_use or count > FEW
         index = self._indexes.get(mode)
         if index is None:
             if count <= FEW or self._looks <= LOOKS_BEFORE_INDEX:
@@ -56,16 +58,22 @@ class Missed:
             index.extend(history.events)
         return [history.event_at(place) for place in index.among_the_last(count, path)]
 
+    def tidy(self) -> None:
+        """Drop the indexes unless they were of use since the last call, seconds ago."""
+        if not self._is_in_use:
+            self._indexes, self._looks = {}, 0
+        self._is_in_use = False
+
     def _catch_up(self, history: History, applied: Index) -> None:
         """Keep the indexes where that is cheap: under load each turn has another revision."""
         indexes, self._indexes = self._indexes, {}
-        if indexes and history is self._history:  # a rebuilt state has another
+        if indexes and history.identity is self._history:  # a rebuilt state has another
             events = history.since(self._applied)
             for mode, index in indexes.items():
                 if events is not None and index.count + len(events) <= INDEXED_MAX:
                     index.extend(events)
                     self._indexes[mode] = index
-        self._applied, self._history, self._looks = applied, history, 0
+        self._applied, self._history, self._looks = applied, history.identity, 0
 
 
 class _Index:

@@ -16,7 +16,6 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper.jute import INT, pack_string, pack_vector
 from coordsvc.state.events import Event
-from coordsvc.state.history import History
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
 
@@ -46,15 +45,15 @@ class Listings:
     def __init__(self) -> None:
         self._kept: OrderedDict[str, _Kept] = OrderedDict()
         self._bytes = 0
-        self._history: History | None = None
+        self._history: object = None
 
     def of(self, machine: StateMachine, path: str, node: Znode) -> bytes:
         """Return the vector of the names of the children of `node`, which is at `path`."""
         count = len(node.children or ())
         if count <= FEW:
             return _packed(path, node)
-        if machine.history is not self._history:  # a rebuilt state has another, and it is small
-            self._history, self._kept, self._bytes = machine.history, OrderedDict(), 0
+        if machine.history.identity is not self._history:  # a rebuilt state has another
+            self._history, self._kept, self._bytes = machine.history.identity, OrderedDict(), 0
         as_of, kept = (node.pzxid, count), self._kept.pop(path, None)
         packed = None
         if kept is not None:

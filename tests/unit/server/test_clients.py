@@ -16,6 +16,7 @@ from coordsvc.server import clients as module
 from coordsvc.server.clients import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
 from coordsvc.server.tls import OPTIONAL, server_context
+from coordsvc.watch.missed import Missed
 from tests.certificates import authority, signed
 from tests.unit.server.echo import EchoTalk, ZooKeeperTalk
 
@@ -26,6 +27,7 @@ class FakeHall:
         self.told = deque()
         self.surveys = deque()
         self.crowd = Crowd()
+        self.missed = Missed()
         self.throttle = Throttle()
 
 
@@ -454,3 +456,9 @@ async def test_writes_that_were_throttled_are_begun_but_no_turn_is_spent_on_wait
     port.zookeeper.throttle.waiting[Talk()] = None
     port.flush()
     assert done == ["begun"] * room
+
+
+async def test_what_was_kept_for_watches_that_come_back_is_looked_after(port):
+    port.hall.missed._indexes = {1: None}
+    port._look_after()
+    assert not port.hall.missed._indexes

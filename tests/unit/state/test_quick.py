@@ -1,5 +1,7 @@
 """The short ways against the general way: nobody can tell which was taken."""
 
+import sys
+
 import msgpack
 import pytest
 from hypothesis import given, settings
@@ -280,3 +282,23 @@ def test_while_a_snapshot_is_read_the_general_way_is_taken(monkeypatch):
     capture.abandon()
     machine.apply(11, 10, entry(11, *CYCLE[0]))
     assert len(taken) == 1
+
+
+@pytest.mark.parametrize("session", [1, 0], ids=["the short way", "the general way"])
+def test_a_queue_that_has_drained_gives_back_its_room_and_keeps_its_order(session):
+    machine = StateMachine()
+
+    def apply(sender, op, *arguments):
+        index = machine.revision + 1
+        command = msgpack.packb([sender, [op, index, index, *arguments]])
+        assert machine.apply(index, 1_000, command).code == codes.OK
+
+    apply(0, ops.OPEN_SESSION, b"p", 10_000, "", "-")
+    queue = [f"/{number}" for number in range(5_000)]
+    for path in queue:
+        apply(session, ops.CREATE, path, b"", 0, False, False, 0, [])
+    for path in queue[:-10]:
+        apply(session, ops.DELETE, path, -1, False, [])
+    children = machine.tree.nodes["/"].children
+    assert list(children) == queue[-10:]
+    assert sys.getsizeof(children) < 4 * limits.KIB

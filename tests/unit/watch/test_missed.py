@@ -1,5 +1,6 @@
 """What watches that come back have missed: the same as a look at every event would find."""
 
+import sys
 from itertools import product
 from unittest.mock import patch
 
@@ -117,3 +118,19 @@ def test_an_index_is_made_only_when_many_come_back_at_one_revision(monkeypatch):
                 found = missed.since(500, ops.WATCH_SUBTREE, "/", history=history, applied=applied)
                 assert found == history.events[500:]
             assert indexed.call_count == indexes
+
+
+def test_an_index_goes_when_no_more_come_back_from_afar():
+    history, missed = history_of([(ops.CREATED, "/a")] * 2 * FEW, per_revision=1), Missed()
+    for since, is_kept in ((0, True), (0, True), (2 * FEW - 1, False), (0, True)):
+        found = missed.since(since, ops.WATCH_NODE, "/a", history=history, applied=2 * FEW)
+        assert found == history.events[since:]
+        missed.tidy()
+        assert bool(missed._indexes) is is_kept
+
+
+def test_it_keeps_no_history_alive():
+    history, missed = history_of([(ops.CREATED, "/a")]), Missed()
+    before = sys.getrefcount(history)
+    missed.since(0, ops.WATCH_NODE, "/a", history=history, applied=1)
+    assert sys.getrefcount(history) == before
