@@ -48,7 +48,7 @@ class Resolver:
             return late
         answer = await self._begin(host)
         if isinstance(answer, OSError):
-            raise answer
+            raise type(answer)(*answer.args)  # itself it would be in a cycle with this frame
         return answer
 
     def _begin(self, host: str) -> asyncio.Future[Addresses | OSError]:
@@ -83,7 +83,7 @@ def _look_up(host: str) -> Addresses | OSError:
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except OSError as error:
-        return error
+        return error.with_traceback(None)  # that leads to the frame that will hold it
     except ValueError:  # what cannot even be asked for: a label that is empty, or too long
         return OSError(f"{host} is not the name of a host")
     return tuple(dict.fromkeys(str(place[0]) for *_, place in found))

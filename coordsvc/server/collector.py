@@ -33,6 +33,15 @@ BUSY_LOOK_S: Final = 0.02
 """Sooner under load: what is still in the processor's cache costs less to look at."""
 
 
+def untangle(error: BaseException) -> None:
+    """Drop the tracebacks of a library's error and of its causes: their frames may hold them."""
+    causes: list[BaseException] = []
+    cause: BaseException | None = error
+    while cause is not None and cause not in causes:
+        causes.append(cause.with_traceback(None))
+        cause = cause.__cause__ or cause.__context__
+
+
 class Pauses:
     """How long the collector has held this process, in seconds of CPU; one of `gc.callbacks`."""
 

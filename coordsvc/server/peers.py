@@ -446,6 +446,7 @@ class PeerSocket(asyncio.Protocol):
         self.ended_here = True
         if self._agreeing is not None:
             self._agreeing.cancel()
+            self._agreeing = None  # its cancellation leads back here: a cycle
         if self._transport is not None:
             self._transport.abort()
 

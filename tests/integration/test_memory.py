@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import socket
 import time
 from contextlib import ExitStack
 
@@ -12,6 +13,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc_client import connect
+from coordsvc_client.dialing import host_and_port
 from tests.bench.proc import rss_bytes
 from tests.integration.cluster import Cluster
 from tests.integration.raw import Raw
@@ -70,3 +72,25 @@ async def test_memory_returns_after_load(tmp_path, kib):
             print(f"start {start >> 20} MiB, peak {peak >> 20} MiB, end {end >> 20} MiB")
             print(f"settled in {took:.1f} s; the node said:", cluster.logs(), sep="\n")
             assert end <= start + KEPT
+
+
+def hang_up_on(address: str, page: str, times: int) -> None:
+    """Ask for more than the kernel's buffers take, and leave while the node waits for room."""
+    for _ in range(times):
+        with socket.create_connection(host_and_port(address), timeout=30) as line:
+            line.sendall(f"GET {page} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode() * 12)
+            assert b"200" in line.recv(20)
+            time.sleep(0.15)
+
+
+@pytest.mark.parametrize("page", ["/v1/snapshot", "/v1/tree/0?data"])
+async def test_answers_that_were_broken_off_are_not_kept(tmp_path, page):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        pid, address = cluster.nodes["n1"].pid, cluster.plans[0].http_address
+        async with connect(cluster.endpoints) as client:
+            for number in range(12):
+                await client.put(f"/{number}", os.urandom(1_000_000))
+        hang_up_on(address, page, 10)
+        start = rss_bytes(pid)
+        hang_up_on(address, page, 50)
+        assert rss_bytes(pid) - start < 25 * limits.MIB, "each would be more than a MiB"

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from typing import Final
 
@@ -20,6 +19,7 @@ from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin.access import Access
 from coordsvc.server.admin.problems import problem_of
+from coordsvc.server.collector import untangle
 from coordsvc.server.driver import Driver
 from coordsvc.server.local import Local
 from coordsvc.storage.snapshot_format import Checker
@@ -85,13 +85,14 @@ async def _send(
             "X-Coordsvc-Revision": str(file.index),
         }
     )
-    with suppress(ConnectionError):  # who hangs up is no error of this node
+    try:
         await response.prepare(request)
-        try:
-            await _copy(reader, response, partial(found_damaged, file))
-        except TimeoutError:
-            if request.transport is not None:
-                request.transport.abort()
+        await _copy(reader, response, partial(found_damaged, file))
+    except ConnectionError as error:  # who hangs up is no error of this node
+        untangle(error)
+    except TimeoutError:
+        if request.transport is not None:
+            request.transport.abort()
     return response
 
 

@@ -12,12 +12,14 @@ import socket
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 from aiohttp import web
 from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
+from coordsvc.server.admin.cycles import TidyHandler
+from coordsvc.server.collector import untangle
 from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
 
@@ -81,13 +83,7 @@ class Door:
         """
         if not app.frozen:  # else it is open at another address
             app.on_response_prepare.append(self._note_line)
-        runner = web.AppRunner(
-            app,
-            logger=_LOGGER,
-            access_log=None,
-            keepalive_timeout=KEEP_ALIVE_S,
-            shutdown_timeout=GOODBYE_S,
-        )
+        runner = web.AppRunner(app, shutdown_timeout=GOODBYE_S)
         self._runners.append(runner)
         await runner.setup()
         assert runner.server is not None
@@ -132,9 +128,9 @@ class Door:
         def meet() -> asyncio.BaseProtocol:
             if not self._has_room():
                 return _Refused()
-            return (
-                server() if tls is None else Stranger(lambda own, _: self._meet(own, server, tls))
-            )
+            if tls is None:
+                return _handler(server)
+            return Stranger(lambda own, _: self._meet(own, server, tls))
 
         return meet
 
@@ -174,6 +170,14 @@ class Door:
                 line.abort()
 
 
+def _handler(server: web.Server) -> web.RequestHandler:
+    loop = asyncio.get_running_loop()
+    no_log = cast("logging.Logger", None)  # as aiohttp documents it, against its types
+    return TidyHandler(
+        server, loop=loop, logger=_LOGGER, access_log=no_log, keepalive_timeout=KEEP_ALIVE_S
+    )
+
+
 async def _hear_out(request: web.Request) -> None:
     """Read the body, which the request then keeps."""
     try:
@@ -182,7 +186,7 @@ async def _hear_out(request: web.Request) -> None:
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
     except (web.RequestPayloadError, OSError) as error:
-        error.__traceback__ = None  # the request keeps the error: it would never be freed
+        untangle(error)  # the request keeps it
         raise web.HTTPBadRequest from None
 
 
@@ -198,9 +202,9 @@ async def _agree(own: socket.socket, server: web.Server, tls: Tls, queue: Handsh
             own.close()
             raise
         if first != HANDSHAKE:
-            await loop.connect_accepted_socket(server, own)
+            await loop.connect_accepted_socket(lambda: _handler(server), own)
             return
-        await _shake_hands(own, server(), tls(), queue)
+        await _shake_hands(own, _handler(server), tls(), queue)
 
 
 async def _shake_hands(

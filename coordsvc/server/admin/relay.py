@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import json
+import socket
 from http import HTTPStatus
 from typing import Final, cast
 
 import aiohttp
+from aiohttp.abc import AbstractResolver, ResolveResult
 
 from coordsvc.base.ids import NodeId
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.admin.door import Tls
 from coordsvc.server.admin.problems import Problem, problem_of
+from coordsvc.server.collector import untangle
+from coordsvc_client.resolver import Resolver
 
 FORWARDED: Final = "X-Coordsvc-Forwarded"
 """Says that a member asks on behalf of somebody: such a request is never passed on again."""
@@ -34,7 +38,8 @@ class Relay:
         """Return what the leader answers to GET; None if it does not in time."""
         try:
             _status, answer = await self._exchange("GET", leader, path, within_s=ASK_S)
-        except (aiohttp.ClientError, TimeoutError, ValueError):
+        except (aiohttp.ClientError, TimeoutError, ValueError) as error:
+            untangle(error)
             return None
         return answer
 
@@ -57,6 +62,7 @@ class Relay:
                 "POST", leader, path, body=body, headers=headers, within_s=ORDER_S
             )
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
+            untangle(error)
             text = f"the leader {leader} could not be asked: {str(error) or 'no answer in time'}"
             if may_arrive and not isinstance(error, aiohttp.ClientConnectorError):
                 raise problem_of(codes.OUTCOME_UNKNOWN, text) from error
@@ -99,7 +105,7 @@ class Relay:
         if not address:
             raise aiohttp.ClientConnectionError("its address is not known")
         if self._session is None:
-            self._session = aiohttp.ClientSession()
+            self._session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(resolver=_Names()))
         async with (
             asyncio.timeout(within_s),
             self._session.request(
@@ -115,3 +121,29 @@ class Relay:
             if not isinstance(answer, dict):
                 raise ValueError("not a JSON object")  # noqa: TRY004 - of the answer, not of a value
             return response.status, cast("dict[str, object]", answer)
+
+
+class _Names(AbstractResolver):
+    """Looks hosts up as members' links do: uvloop aborts the process if it gets no thread."""
+
+    def __init__(self) -> None:
+        self._resolver = Resolver()
+
+    async def resolve(
+        self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_UNSPEC
+    ) -> list[ResolveResult]:
+        assert family == socket.AF_UNSPEC, "the connector takes any"
+        return [
+            ResolveResult(
+                hostname=host,
+                host=address,
+                port=port,
+                family=socket.AF_INET6 if ":" in address else socket.AF_INET,
+                proto=0,
+                flags=socket.AI_NUMERICHOST | socket.AI_NUMERICSERV,
+            )
+            for address in await self._resolver.addresses(host)
+        ]
+
+    async def close(self) -> None:
+        """Do nothing: lookups end by themselves."""

@@ -14,6 +14,7 @@ from coordsvc.server.admin.changes import Changes
 from coordsvc.server.admin.cluster import Cluster
 from coordsvc.server.admin.commands import Commands
 from coordsvc.server.admin.console import Console
+from coordsvc.server.admin.cycles import deliver
 from coordsvc.server.admin.door import Door, Tls
 from coordsvc.server.admin.health import Health
 from coordsvc.server.admin.locks import Locks
@@ -97,7 +98,7 @@ class AdminSite:
     def _app_of(self, rooms: Iterable[Room]) -> web.Application:
         private = [] if self._tls is None else [in_private]
         app = web.Application(
-            middlewares=[answer_problems, *private, self._door.attend],
+            middlewares=[deliver, answer_problems, *private, self._door.attend],
             client_max_size=BODY_BYTES_MAX,
         )
         app.on_response_prepare.append(self._sign)

@@ -10,6 +10,7 @@ import pytest
 
 from coordsvc_client import resolver as module
 from coordsvc_client.resolver import Resolver
+from tests.garbage import left_in_cycles
 from tests.name_server import NameServer
 
 NOBODY_KNOWS = socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
@@ -125,3 +126,18 @@ async def main():
 asyncio.run(main())
 """
     subprocess.run([sys.executable, "-c", program], timeout=30, check=True)
+
+
+async def test_a_failure_leaves_no_cycle_for_a_node_to_keep(monkeypatch):
+    def unknown(*_arguments, **_options):
+        raise socket.gaierror(socket.EAI_NONAME, "not known")
+
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    others = set(threading.enumerate())
+    with left_in_cycles() as left:
+        with pytest.raises(socket.gaierror, match="not known"):
+            await Resolver().addresses("a.test")
+        for thread in set(threading.enumerate()) - others:
+            thread.join(10)
+        await asyncio.sleep(0)  # what woke this task has the answer
+    assert "gaierror" not in left

@@ -18,6 +18,7 @@ from coordsvc.server.peer_tls import PeerTls
 from coordsvc.server.tls import member_contexts
 from coordsvc.testing.ports import free_ports
 from tests.certificates import authority, signed
+from tests.garbage import left_in_cycles
 from tests.unit.server.ends import End, Listening, Stranger, finish
 
 
@@ -302,3 +303,18 @@ def test_who_is_not_there_is_tried_over_tls_again(place):
     assert tls.failed("b", ssl.SSLError()) is None
     assert tls.context_for("b") is None
     assert tls.context_for("b") is not None
+
+
+@pytest.mark.parametrize("said", [b"", b"\x16"])
+@on_uvloop
+async def test_who_is_cut_off_leaves_no_cycle(place, ports, monkeypatch, said):
+    monkeypatch.setattr(peers, "GREETING_S", 0.1)
+    b = End("b", ports, tls=place.tls())
+    await b.start()
+    with left_in_cycles() as left:
+        stalling = await asyncio.open_connection("127.0.0.1", b.port)
+        stalling[1].write(said)
+        await closed(stalling)
+        await asyncio.sleep(0.01)
+    await finish(b)
+    assert "PeerSocket" not in left

@@ -309,4 +309,4 @@ def test_who_is_not_served_is_freed_without_the_collector(said):
             await door.close()
         return left
 
-    assert "RequestHandler" not in uvloop.run(break_off())  # asyncio's loop has cycles of its own
+    assert "TidyHandler" not in uvloop.run(break_off())  # asyncio's loop has cycles of its own

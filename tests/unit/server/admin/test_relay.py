@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
+from unittest.mock import patch
+
 import pytest
+import uvloop
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
@@ -10,6 +14,8 @@ from coordsvc.server.admin.problems import Problem
 from coordsvc.server.admin.relay import FORWARDED, Relay
 from coordsvc.server.tls import http_contexts
 from tests.certificates import authority, signed
+from tests.garbage import left_in_cycles
+from tests.name_server import NameServer
 
 
 class Book:
@@ -141,3 +147,28 @@ async def test_over_tls_the_leader_has_to_be_the_one_that_its_certificate_names(
                 await relay.order("n1", "/do", {}, TOKEN)
             assert asked == []
         await relay.close()
+
+
+async def test_a_name_is_not_left_to_the_event_loop(leader, monkeypatch):
+    by_number, _ = leader
+    relay = Relay(Book({"n1": by_number._book.http("n1").replace("127.0.0.1", "a.test")}))
+    monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", None)
+    with NameServer(monkeypatch, {"a.test": ["::1", "127.0.0.1"]}):
+        with patch("threading.Thread.start", side_effect=RuntimeError):
+            assert await relay.ask("n1", "/good") is None
+        assert await relay.ask("n1", "/good") == {"path": "/good"}
+    await relay.close()
+
+
+def test_a_leader_that_cannot_be_reached_leaves_no_cycle():
+    async def ask_in_vain():
+        relay = Relay(Book({"dead": "127.0.0.1:1"}))
+        with left_in_cycles() as left:
+            assert await relay.ask("dead", "/") is None
+            with pytest.raises(Problem):
+                await relay.order("dead", "/", {}, {})
+            await asyncio.sleep(0.01)
+        await relay.close()
+        return left
+
+    assert "frame" not in uvloop.run(ask_in_vain())
