@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import ctypes
 from collections.abc import Callable
+from functools import cache
 from typing import Final
 
 from coordsvc.base.ids import Index
@@ -36,6 +37,7 @@ def give_back_what_is_freed() -> bool:
     return mallopt is not None and mallopt(_M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES) == 1
 
 
+@cache  # a library and its functions hold each other
 def trimmer() -> Callable[[int], object] | None:
     """Return what gives the pages of all holes back; None if the allocator has nothing like it.
 

@@ -33,10 +33,10 @@ BUSY_LOOK_S: Final = 0.02
 """Sooner under load: what is still in the processor's cache costs less to look at."""
 
 
-def untangle(error: BaseException) -> None:
+def untangle(error: BaseException | None) -> None:
     """Drop the tracebacks of a library's error and of its causes: their frames may hold them."""
     causes: list[BaseException] = []
-    cause: BaseException | None = error
+    cause = error
     while cause is not None and cause not in causes:
         causes.append(cause.with_traceback(None))
         cause = cause.__cause__ or cause.__context__

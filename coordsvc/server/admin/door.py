@@ -19,7 +19,6 @@ from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
 from coordsvc.server.admin.cycles import TidyHandler
-from coordsvc.server.collector import untangle
 from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
 
@@ -185,14 +184,12 @@ async def _hear_out(request: web.Request) -> None:
             await request.read()
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
-    except (web.RequestPayloadError, OSError) as error:
-        untangle(error)  # the request keeps it
+    except (web.RequestPayloadError, OSError):
         raise web.HTTPBadRequest from None
 
 
 async def _agree(own: socket.socket, server: web.Server, tls: Tls, queue: Handshakes) -> None:
     """Hand a connection to `server`: over TLS, if that is what it begins with."""
-    loop = asyncio.get_running_loop()
     own.setblocking(False)
     with suppress(OSError):  # whatever goes wrong is its own affair
         try:
@@ -202,9 +199,17 @@ async def _agree(own: socket.socket, server: web.Server, tls: Tls, queue: Handsh
             own.close()
             raise
         if first != HANDSHAKE:
-            await loop.connect_accepted_socket(lambda: _handler(server), own)
+            await _hand_over(own, _handler(server))
             return
         await _shake_hands(own, _handler(server), tls(), queue)
+
+
+async def _hand_over(own: socket.socket, handler: web.RequestHandler) -> None:
+    try:
+        await asyncio.get_running_loop().connect_accepted_socket(lambda: handler, own)
+    except BaseException:
+        handler.connection_lost(None)  # uvloop does not say so: it would keep its place for ever
+        raise
 
 
 async def _shake_hands(

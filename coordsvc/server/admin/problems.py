@@ -12,6 +12,7 @@ from aiohttp.typedefs import Handler
 
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import codes
+from coordsvc.server.collector import untangle
 
 TYPE_PREFIX: Final = "urn:coordsvc:problem:"
 
@@ -87,7 +88,7 @@ async def answer_problems(request: web.Request, handler: Handler) -> web.StreamR
     except web.HTTPException as error:
         if error.status < HTTPStatus.BAD_REQUEST:
             raise
-        error.__traceback__ = None  # the request may keep the error: it would never be freed
+        untangle(error)  # the request may keep it, or the error of its body that led to it
         status = HTTPStatus(error.status)
         code = _STATUS_WORD.get(status, status.phrase.lower().replace(" ", "_"))
         response = response_of(Problem(status, code, f"{request.method} {request.path}"))

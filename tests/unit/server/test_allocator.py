@@ -72,7 +72,7 @@ def test_a_batch_takes_the_pages_of_the_one_before():
 def test_a_platform_without_it_is_left_alone(monkeypatch):
     monkeypatch.setattr(allocator.ctypes, "CDLL", lambda _name: object())
     assert allocator.give_back_what_is_freed() is False
-    assert allocator.trimmer() is None
+    assert allocator.trimmer.__wrapped__() is None
 
 
 HOLES = (
@@ -157,3 +157,7 @@ async def test_an_allocator_without_it_is_not_looked_at():
     watch.start()
     watch.close()
     assert len(asyncio.all_tasks()) == 1
+
+
+def test_the_library_is_opened_once():
+    assert allocator.trimmer() is allocator.trimmer()

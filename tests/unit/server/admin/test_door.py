@@ -14,7 +14,7 @@ import uvloop
 from aiohttp import web
 
 from coordsvc.server.admin import door as doors
-from coordsvc.server.admin.door import CONNECTIONS_MAX, Door
+from coordsvc.server.admin.door import CONNECTIONS_MAX, Door, _hand_over
 from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.tls import http_contexts
 from coordsvc.server.turns import AT_LEAST
@@ -310,3 +310,19 @@ def test_who_is_not_served_is_freed_without_the_collector(said):
         return left
 
     assert "TidyHandler" not in uvloop.run(break_off())  # asyncio's loop has cycles of its own
+
+
+@pytest.mark.parametrize("turns", [1, 2])
+def test_who_is_sent_away_while_it_is_handed_over_keeps_no_place(turns):
+    async def send_away():
+        server = web.Server(None)
+        own, other = socket.socketpair()
+        with other:
+            task = asyncio.create_task(_hand_over(own, server()))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            assert task.cancel()
+            await asyncio.sleep(0.02)
+        return server.connections
+
+    assert uvloop.run(send_away()) == []
