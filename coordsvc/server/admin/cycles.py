@@ -49,7 +49,8 @@ class TidyHandler(web.RequestHandler):
         message: str | None = None,
     ) -> web.StreamResponse:
         """Answer what was no HTTP, or what has made a page fail."""
-        if isinstance(exc, ConnectionResetError):  # gone before its "100 Continue"
+        is_gone = self.transport is None or self.transport.is_closing()
+        if is_gone and isinstance(exc, ConnectionResetError):  # before its "100 Continue"
             self.force_close()
             response = web.StreamResponse(status=status)
         else:

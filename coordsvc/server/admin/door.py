@@ -205,10 +205,12 @@ async def _agree(own: socket.socket, server: web.Server, tls: Tls, queue: Handsh
 
 
 async def _hand_over(own: socket.socket, handler: web.RequestHandler) -> None:
+    loop = asyncio.get_running_loop()
     try:
-        await asyncio.get_running_loop().connect_accepted_socket(lambda: handler, own)
-    except BaseException:
-        handler.connection_lost(None)  # uvloop does not say so: it would keep its place for ever
+        await loop.connect_accepted_socket(lambda: handler, own)
+    except BaseException:  # uvloop does not tell it, and it would keep its place for ever
+        handler.force_close()
+        loop.call_soon(handler.connection_lost, None)  # when its task has begun
         raise
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from unittest.mock import AsyncMock
 
 import pytest
 import uvloop
@@ -67,3 +68,16 @@ def test_nothing_is_left_and_nothing_logged(case, caplog):
 
     assert not {"TidyHandler", "SystemRoute", "frame"} & uvloop.run(hang_up())
     assert not [each for each in caplog.records if each.levelno >= logging.WARNING]
+
+
+async def test_a_page_that_fails_is_not_taken_for_a_client_that_left(caplog):
+    door, app = Door(), web.Application()
+    app.router.add_post("/", AsyncMock(side_effect=ConnectionResetError("of another")))
+    await door.open(app, "127.0.0.1", 0)
+    reader, writer = await asyncio.open_connection(*door.addresses[0])
+    writer.write(asking("/"))
+    answer = await reader.readline()
+    writer.close()
+    await door.close()
+    assert b"500" in answer
+    assert "of another" in caplog.text

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import socket
 import ssl
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
@@ -313,9 +315,9 @@ def test_who_is_not_served_is_freed_without_the_collector(said):
 
 
 @pytest.mark.parametrize("turns", [1, 2])
-def test_who_is_sent_away_while_it_is_handed_over_keeps_no_place(turns):
+def test_who_is_sent_away_while_it_is_handed_over_keeps_no_place(turns, caplog):
     async def send_away():
-        server = web.Server(None)
+        server = web.Server(AsyncMock())
         own, other = socket.socketpair()
         with other:
             task = asyncio.create_task(_hand_over(own, server()))
@@ -326,3 +328,5 @@ def test_who_is_sent_away_while_it_is_handed_over_keeps_no_place(turns):
         return server.connections
 
     assert uvloop.run(send_away()) == []
+    gc.collect()  # a task that has failed says so then
+    assert not caplog.records
