@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Iterator
+from itertools import chain
 from typing import TypeAlias
 
 from coordsvc_client.interruption import Interruption
@@ -63,7 +64,7 @@ class Bodies:
     @property
     def are_awaited(self) -> bool:
         """Whether any runs that `wait` waits for."""
-        runners: list[Runner] = [*(each.task for each in self.stopping), *self._threads.values()]
+        runners = chain((each.task for each in self.stopping), self._threads.values())
         return any(runner not in self.closers for runner in runners)
 
     async def wait(self, limit_s: float) -> None:

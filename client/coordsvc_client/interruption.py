@@ -59,7 +59,7 @@ class Interruption:
         """Cancel the task, unless this was begun before."""
         if self._timer is None:
             self._insist()
-            self._groups = GroupWatch(self.task, self._cancel)
+            self._groups = GroupWatch.follow(self.task, self._cancel)
 
     def end(self) -> None:
         """Leave the task alone from now on."""
@@ -67,7 +67,7 @@ class Interruption:
             if handle is not None:
                 handle.cancel()
         if self._groups is not None:
-            self._groups.end()
+            self._groups.end(self._cancel)
         # Not before: an `asyncio.timeout` would take one that is not counted for its own.
         for _ in range(self._count - 1):
             self.task.uncancel()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import weakref
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from functools import partial
 from typing import Final, TypeAlias
 
@@ -105,7 +105,7 @@ class SessionClient:
         with contextlib.suppress(ValueError):
             self._listeners.remove(listener)
 
-    async def states(self) -> AsyncIterator[State]:
+    async def states(self) -> AsyncGenerator[State, None]:
         """Yield the present state and each one that follows, until the client is closed."""
         queue: asyncio.Queue[State | None] = asyncio.Queue()
         queue.put_nowait(self.state)
@@ -128,26 +128,19 @@ class SessionClient:
 
         Raises:
             Unavailable: not within the timeout.
+            Closed: the client was closed, before or meanwhile.
 
         """
-        if self._closed:
-            raise Closed("the client has been closed")
-        arrived = asyncio.Event()
-
-        def look(state: State) -> None:
-            if state is State.CONNECTED:
-                arrived.set()
-
-        self.on_state(look)
+        limit_s = self._timeout_ms(timeout) / 1000
         try:
-            look(self.state)
-            async with within(self._timeout_ms(timeout) / 1000):
-                await arrived.wait()
+            async with contextlib.aclosing(self.states()) as states, within(limit_s):
+                async for state in states:
+                    if state is State.CONNECTED:
+                        return
         except TimeoutError:
             text = f"no server has let this client in; {self.link.fault or 'none has answered'}"
             raise Unavailable(text, code=codes.TIMED_OUT) from None
-        finally:
-            self.forget_state(look)
+        raise Closed("the client has been closed")
 
     async def close(self) -> None:
         """End the session, so that its locks and ephemerals go at once, and the connection.

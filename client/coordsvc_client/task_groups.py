@@ -16,6 +16,7 @@ import sys
 from collections.abc import Callable, Iterator
 from types import AsyncGeneratorType, CoroutineType, FrameType, MethodType
 from typing import Final
+from weakref import WeakValueDictionary
 
 ARE_CARELESS: Final = sys.version_info < (3, 13)
 """Whether the groups of asyncio are."""
@@ -33,30 +34,47 @@ class GroupWatch:
 
     Also one that fails while the task cleans up: its error takes the place of the cancellation
     that is on its way out. Python 3.13 does the same.
+
+    A task has one, however many locks it has lost: it takes a step to leave each.
     """
+
+    _by_task: Final[WeakValueDictionary[int, GroupWatch]] = WeakValueDictionary()
+    """By `id`: a task as the key would keep its watch alive, and so itself."""
 
     def __init__(self, task: asyncio.Task[object], dropped: Callable[[], None]) -> None:
         self._task = task
-        self._dropped: Callable[[], None] | None = dropped
+        self.listeners = {dropped: None}
         self._errors: list[object] | None = None  # of the group at whose end the task waits
         self._entered: list[tuple[object, list[object]]] = []
         self._look()
 
-    def end(self) -> None:
-        """Follow it no more."""
-        self._dropped = self._errors = None
-        self._entered = []
+    @classmethod
+    def follow(cls, task: asyncio.Task[object], dropped: Callable[[], None]) -> GroupWatch:
+        """Call `dropped` for each cancellation that is, until `end`; return the task's watch."""
+        watch = cls._by_task.get(id(task))
+        if watch is not None and watch.listeners:
+            watch.listeners[dropped] = None
+        else:
+            watch = cls._by_task[id(task)] = cls(task, dropped)
+        return watch
+
+    def end(self, dropped: Callable[[], None]) -> None:
+        """Call that no more; after the last the task is left alone."""
+        self.listeners.pop(dropped, None)
+        if not self.listeners:
+            self._errors, self._entered = None, []
 
     def _look(self, _woken_by: object = None) -> None:
-        task, dropped = self._task, self._dropped
-        if dropped is None or task.done():
+        task = self._task
+        if not self.listeners or task.done():
             return
         before, self._errors = self._errors, _errors_awaited(task)
         # Asyncio's does not wait at its end if all children are done. It lets go of their errors.
         has_raised = any(errors and _errors_of(group) is None for group, errors in self._entered)
         self._entered = _groups_entered(task) if ARE_CARELESS else []
         if has_raised or (before and before is not self._errors):
-            dropped()
+            for dropped in self.listeners:
+                dropped()
         awaited: object = getattr(task, "_fut_waiter", None)
         if isinstance(awaited, asyncio.Future):
             awaited.add_done_callback(self._look)  # behind the one that makes the task go on

@@ -140,7 +140,7 @@ class Membership:
             if (node := self._end()) is not None:
                 take_back_own(self._client, node)
             raise
-        self._keeper = asyncio.get_running_loop().create_task(self._keep(), name="coordsvc-member")
+        self._begin_keeping()
         return self
 
     async def __aexit__(
@@ -159,6 +159,7 @@ class Membership:
         self._client.forget_state(self._state_changed)
         if self._keeper is not None:
             self._keeper.cancel()  # what it is about to create it takes back itself
+            self._keeper = None
         node, self._node = self._node, None
         return node if node is not None and node.owner == self._client.session else None
 
@@ -166,6 +167,11 @@ class Membership:
         node = self._node
         if state is State.CONNECTED and node is not None and node.owner != self._client.session:
             self._session_changed.set()
+            if self._keeper is not None and self._keeper.cancelled():  # with all of a program's
+                self._begin_keeping()
+
+    def _begin_keeping(self) -> None:
+        self._keeper = self._client.loop.create_task(self._keep(), name="coordsvc-member")
 
     async def _announce(self) -> None:
         """Create the node; one of the same name from an earlier session gives way."""
@@ -195,6 +201,8 @@ class Membership:
         client = self._client
         try:
             async with within(client.timeout_ms / 1000):
+                # Each attempt queued in an outage would be a member after it, for a moment.
+                await client.ready(timeout=ANSWER_S)
                 creation = self._create_in_turn(path, data)
                 return await created(creation, partial(take_back_own, client))
         except TimeoutError as error:

@@ -2,11 +2,12 @@
 
 import asyncio
 import contextlib
+from unittest.mock import Mock
 
 import anyio
 import pytest
 
-from coordsvc_client import LockLost, LockNotAcquired
+from coordsvc_client import LockLost, LockNotAcquired, task_groups
 from coordsvc_client.interruption import AGAIN_S, Interruption, is_interruption
 from coordsvc_client.task_groups import ARE_CARELESS
 from tests.unit.client.fakecluster import FakeCluster
@@ -337,3 +338,44 @@ async def test_the_loss_of_an_outer_lock_is_not_given_up_for_a_scope_between_the
                             with anyio.CancelScope(shield=True):
                                 await asyncio.sleep(1)
                 assert is_interruption(seen.value), "older scopes would swallow their own"
+
+
+@virtual
+async def test_a_task_that_has_lost_many_locks_is_looked_at_once_for_each(monkeypatch):
+    looks = Mock(wraps=task_groups.frames_of)
+    monkeypatch.setattr(task_groups, "frames_of", looks)
+    async with await FakeCluster().connect() as c:
+        with pytest.raises(LockLost):
+            async with contextlib.AsyncExitStack() as stack:
+                for number in range(50):
+                    await stack.enter_async_context(c.lock(f"/l{number}"))
+                c.loop.call_soon(c.link.conversation.claims.lose_lease)
+                await asyncio.sleep(60)
+        for _ in range(10):
+            await asyncio.sleep(1)
+    assert 50 <= looks.call_count <= 55
+
+
+@pytest.mark.parametrize("ended", ["the first", "the second", "the first, before the second"])
+@virtual
+async def test_a_task_is_followed_for_one_lost_lock_when_it_has_left_another(ended):
+    async def body():
+        for _ in range(2):
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(60)
+        with contextlib.suppress(ExceptionGroup):
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(fail_at_last)
+        await asyncio.sleep(0.01)
+
+    task = asyncio.create_task(body())
+    first, second = Interruption(task), Interruption(task)
+    await asyncio.sleep(0.1)
+    first.begin()
+    if ended == "the first, before the second":
+        first.end()
+    await asyncio.sleep(0.1)
+    second.begin()
+    (second if ended == "the second" else first).end()
+    await asyncio.wait([task])
+    assert task.cancelled()

@@ -1,0 +1,54 @@
+"""Members that join, or have to come back, while no server can be reached."""
+
+import asyncio
+
+import pytest
+
+from coordsvc_client import Closed, Timeout
+from tests.unit.client.fakecluster import FakeCluster
+from tests.unit.client.virtual_loop import virtual
+
+
+async def cut_off(cluster):
+    cluster.down.add("n1")
+    cluster.drop()
+    await asyncio.sleep(0.1)
+
+
+@virtual
+async def test_attempts_that_were_given_up_do_not_appear_as_members_afterwards():
+    cluster = FakeCluster()
+    async with await cluster.connect(timeout=1.0, timeout_ms=90_000) as c:
+        await cut_off(cluster)
+        for _ in range(5):
+            with pytest.raises(Timeout):
+                await c.join("/web").__aenter__()
+        cluster.down.clear()
+        await asyncio.sleep(10)
+        assert await c.exists("/web") is None
+
+
+@virtual
+async def test_who_waits_to_join_learns_that_the_client_is_closed():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        await cut_off(cluster)
+        joining = asyncio.ensure_future(c.join("/web").__aenter__())
+        waiting = asyncio.ensure_future(c.ready())
+        await asyncio.sleep(1)
+    for task in (joining, waiting):
+        with pytest.raises(Closed):
+            await task
+
+
+@virtual
+async def test_a_member_comes_back_although_the_program_has_cancelled_all_other_tasks():
+    cluster, before = FakeCluster(), asyncio.all_tasks()
+    async with await cluster.connect() as c, c.join("/web", name="me"):
+        for task in asyncio.all_tasks() - before:
+            task.cancel()
+        cluster.expire(c.session)
+        await cut_off(cluster)
+        cluster.down.clear()
+        await asyncio.sleep(10)
+        assert (await c.get("/web/me")).owner == c.session
