@@ -17,6 +17,8 @@ AGAIN_S: Final = 60.0
 """How often to sweep beside a watch: it does not tell of changed access rules."""
 POLL_S: Final = 2.0
 """How often to sweep without a watch: servers before 3.6 have none for a subtree."""
+WATCH_ATTEMPTS: Final = 2
+"""Such a server hangs up when it is asked for one; any server may do that once."""
 
 
 class Runner:
@@ -99,13 +101,14 @@ class Runner:
         if not self._can_watch:
             return
         body = pack_string(self._top) + INT.pack(numbers.ADD_PERSISTENT_RECURSIVE)
-        try:
-            (reply,) = self._source.ask([Request(numbers.ADD_WATCH, body)])
-        except ZkGone as error:  # what it does not know, an old server answers so
-            self._can_watch = False
-            self._reconnect(error)
-            return
-        self._watching = reply.error == numbers.OK
+        for _ in range(WATCH_ATTEMPTS):
+            try:
+                (reply,) = self._source.ask([Request(numbers.ADD_WATCH, body)])
+            except ZkGone as error:
+                self._reconnect(error)
+            else:
+                self._watching = reply.error == numbers.OK
+                break
         if not self._watching:
             self._can_watch = False
             self._say(f"the source cannot be watched: looking every {POLL_S:g} s instead")

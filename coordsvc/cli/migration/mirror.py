@@ -105,12 +105,16 @@ class Mirror:
         self.differences = 0
         level = [self._top]
         alive: set[str] = set()
+        self.report.left.pop(kinds.EPHEMERAL, None)  # those that are still there are met again
         while level:
             below: list[str] = []
             for batch in in_batches(level, BATCH):
                 below += self._look_at(batch, alive)
                 self._progress()
             level = below
+        for kind in (kinds.UNREADABLE, kinds.TOO_LARGE):
+            for path in self.report.left.get(kind, {}).keys() - alive:
+                self.report.settle(kind, path)
         self._remove(path for path in self._seen if path not in alive and not self._is_hidden(path))
         self.report.sweeps += 1
 
@@ -229,6 +233,7 @@ class Mirror:
             else:
                 self.report.settle(kinds.ACL, path)
             self.report.settle(kinds.UNREADABLE, path)
+            self.report.settle(kinds.TOO_LARGE, path)
             wanted.append(Wanted(self._there(path), content.data, acl))
             carried.append((path, listed))
         for path, _ in carried:

@@ -80,6 +80,14 @@ def test_a_source_that_cannot_be_watched_is_looked_at_again_and_again(pair, monk
     monkeypatch.setattr(following, "POLL_S", 0.05)
     following_until_equal(pair, lambda: pair.source.put("/app/a", b"2"))
     assert pair.target.nodes["/app/a"].data == b"2"
+    assert sum("cannot be watched" in each for each in pair.said) == 1
+
+
+def test_one_lost_connection_does_not_make_it_such_a_source(pair):
+    pair.servers[0].drop()
+    following_until_equal(pair)
+    assert pair.mirror.report.reconnects == 1
+    assert pair.servers[0].watched
 
 
 @pytest.mark.parametrize("side", [0, 1])

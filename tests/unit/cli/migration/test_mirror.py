@@ -425,3 +425,21 @@ def test_a_delete_is_carried_without_a_look_at_the_other_nodes(source, target):
         assert below(target) == below(source)
         costs.append(instructions.count)
     assert costs[0] == costs[1]
+
+
+def test_what_was_left_and_has_gone_or_shrunk_since_is_told_no_more(source, target):
+    source.put("/app/secret/below")
+    copy = mirror(source, target)
+    copy.sweep()
+    source.unreadable.add("/app/secret")
+    source.put("/app/e", owner=5)
+    for path in ("/app/gone", "/app/shrunk"):
+        source.put(path, bytes(1_048_000))
+    copy.sweep()
+    assert sum(map(len, copy.report.left.values())) == 4
+    for path in ("/app/secret/below", "/app/secret", "/app/e", "/app/gone"):
+        source.remove(path)
+    source.put("/app/shrunk", b"1")
+    copy.sweep()
+    assert below(target) == below(source)
+    assert not any(copy.report.left.values())
