@@ -40,6 +40,12 @@ def test_rows_are_chosen_by_their_names() -> None:
     assert builds.chosen(options) == [Loop("lock", 64, 64, awaited=True)]
 
 
+def test_a_choice_of_no_row_is_refused(other: Path) -> None:
+    options = parser().parse_args(["--beside", str(other), "--only", "no such row"])
+    with pytest.raises(builds.BuildError, match="no row is chosen"):
+        builds.main(options)
+
+
 def test_a_tree_that_lacks_a_part_is_refused(other: Path) -> None:
     (other / "client").unlink()
     with pytest.raises(builds.BuildError, match="has no client"):
