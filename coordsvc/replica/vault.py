@@ -68,6 +68,8 @@ class Vault:
 
     def begin(self, meta: SnapshotMeta, *, version: int = versions.NEWEST) -> SnapshotWriter:
         """Start to write this replica's own snapshot, of a state of that version."""
+        if self._receiving is not None and self._receiving.index < meta.index:
+            self.abandon()  # a leader has sent the log instead of the rest
         names = (self._cluster, *self.formerly) if self._cluster else ()
         extra = encode_meta(meta, names if version > versions.OLDEST else None)
         return self._store.begin(meta.index, meta.term, extra)
@@ -135,7 +137,7 @@ class Vault:
     def keep_sending(self, peers: Collection[NodeId]) -> None:
         """Let go of what is on its way to nobody but these: it may hold the room of a pruned file.
 
-        To be called after each new snapshot.
+        To be called before each new snapshot, which may need that room, and after it.
         """
         for peer in [each for each in self._sending if each not in peers]:
             self._end_sending(peer)

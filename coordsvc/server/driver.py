@@ -298,6 +298,7 @@ class Driver:
         run, compaction = self._loop.run_in_executor, self.replica.snapshots.compaction
         started = time.perf_counter()
         writer: SnapshotWriter | None = None
+        await run(self._snapshots, self._vault.keep_sending, self.replica.snapshots.sent_to())
         try:
             writer = await run(
                 self._snapshots, lambda: self._vault.begin(job.meta, version=job.capture.version)

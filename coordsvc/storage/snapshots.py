@@ -71,7 +71,7 @@ class SnapshotReceiver:
     def __init__(self, draft: _Draft, *, index: Index, term: Term) -> None:
         self._draft = draft
         self._checker = Checker("the snapshot received from a peer")
-        self._index = index
+        self.index = index
         self._term = term
 
     @property
@@ -109,9 +109,9 @@ class SnapshotReceiver:
 
     def _verified(self) -> SnapshotHead:
         head = self._checker.finish()
-        if (head.index, head.term) != (self._index, self._term):
+        if (head.index, head.term) != (self.index, self._term):
             raise CorruptData(
-                f"a snapshot of index {self._index}, term {self._term} was announced; "
+                f"a snapshot of index {self.index}, term {self._term} was announced; "
                 f"index {head.index}, term {head.term} came"
             )
         return head

@@ -326,6 +326,7 @@ class SimServer:
 
     def _begin_snapshot(self, job: TakeSnapshot) -> None:
         def begin() -> None:
+            self.vault.keep_sending(self.replica.snapshots.sent_to())
             try:
                 writer = self.vault.begin(job.meta)
             except DiskFull:

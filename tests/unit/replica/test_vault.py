@@ -288,3 +288,13 @@ def test_pieces_may_differ_in_length_but_the_first_is_short(files):
         meta, total, data = vault.read(ReadSnapshot("b", 6 if offset else 0, offset), chunks)
         found = receiver.store(StoreChunk("a", meta, offset, total, data))
     assert receiver.load(found)[1].revision == 6
+
+
+@pytest.mark.parametrize(("own", "drafts"), [(3, 1), (4, 1), (5, 0)])
+def test_half_a_snapshot_goes_once_the_replica_is_beyond_it(files, own, drafts):
+    sender, vault = vault_on(SimFiles(random.Random(2))), vault_on(files)
+    take(sender, state(4))
+    meta, total, data = sender.read(ReadSnapshot("b", 0, 0))
+    vault.store(StoreChunk("a", meta, 0, total, data))
+    take(vault, state(own))
+    assert sum(name.endswith(".tmp") for name in files.names()) == drafts

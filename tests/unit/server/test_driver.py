@@ -340,6 +340,16 @@ async def test_a_snapshot_without_room_is_told_and_not_fatal(stand):
     assert stand.fatal == []
 
 
+async def test_a_transfer_that_was_given_up_is_closed_although_no_snapshot_fits(stand, monkeypatch):
+    """Its file, deleted and still open, may be what keeps the disk full."""
+    kept = []
+    monkeypatch.setattr(Vault, "keep_sending", lambda _, peers: kept.append(list(peers)))
+    stand.snapshot_files.capacity = 0
+    stand.do(effects_of(take_snapshot=TakeSnapshot(META, StateMachine().capture())))
+    await stand.until(lambda: stand.replica.snapshots.compaction.failures == 1)
+    assert kept == [[]]
+
+
 @pytest.mark.parametrize("capacity", range(100, 400, 50))
 async def test_a_snapshot_for_which_room_runs_out_takes_none(stand, capacity):
     """What is left of it would keep the disk full, and the next attempt leaves more."""
