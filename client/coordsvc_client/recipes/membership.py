@@ -202,7 +202,8 @@ class Membership:
         try:
             async with within(client.timeout_ms / 1000):
                 # Each attempt queued in an outage would be a member after it, for a moment.
-                await client.ready(timeout=ANSWER_S)
+                if client.session != ops.NO_SESSION:
+                    await client.ready(timeout=ANSWER_S)
                 creation = self._create_in_turn(path, data)
                 return await created(creation, partial(take_back_own, client))
         except TimeoutError as error:

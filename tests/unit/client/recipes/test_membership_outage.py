@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc_client import Closed, Timeout
+from coordsvc_client import BadRequest, Closed, Timeout
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -52,3 +52,12 @@ async def test_a_member_comes_back_although_the_program_has_cancelled_all_other_
         cluster.down.clear()
         await asyncio.sleep(10)
         assert (await c.get("/web/me")).owner == c.session
+
+
+@virtual
+async def test_who_could_never_join_is_told_so_without_a_server():
+    cluster = FakeCluster()
+    async with await cluster.connect(session=False) as c:
+        await cut_off(cluster)
+        with pytest.raises(BadRequest):
+            await c.join("/web").__aenter__()
