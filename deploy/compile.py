@@ -52,6 +52,7 @@ ROOMS: Final = (
     "coordsvc/server/kernel_sync.py",
     "coordsvc/server/peers.py",
     "coordsvc/server/slices.py",
+    "coordsvc/server/strangers.py",
     "coordsvc/server/together.py",
     "client/coordsvc_client/wire/**/*.py",
     "client/coordsvc_client/claims.py",

@@ -8,7 +8,6 @@ import ssl
 import sys
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias, TypeVar, cast
 
@@ -22,7 +21,6 @@ from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall
 from coordsvc.protocols.zookeeper.surveys import go_on
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
-from coordsvc.server.handshakes import Handshakes
 from coordsvc.server.hosts import Hosts
 from coordsvc.server.intake import FEW_BYTES, Intake
 from coordsvc.server.kernel_send import KernelSend
@@ -30,6 +28,7 @@ from coordsvc.server.languages import WORD, WORD_BYTES, ZOOKEEPER, language_of
 from coordsvc.server.listening import Listeners
 from coordsvc.server.slices import Slices
 from coordsvc.server.socket_options import bound_unread
+from coordsvc.server.strangers import Strangers
 from coordsvc.server.tls import Stranger, name_of, write_in_records
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
@@ -65,15 +64,12 @@ class ClientPort:
         """By conversation."""
         self.sockets: dict[ClientSocket, None] = {}
         """All of them, also those whose language is not told yet."""
-        self.strangers: dict[ClientSocket, str] = {}
-        """Those that have yet to agree on a key, and where they come from."""
-        self.agreeing: set[asyncio.Task[None]] = set()
         self._loop = asyncio.get_running_loop()
         self.intake = Intake()
         self._listeners = Listeners()
-        self._handshakes = Handshakes()
         self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)
         self.hosts = Hosts(per_host_max)
+        self.strangers = Strangers(self.hosts)
         kernel = KernelSend.open()
         self._together = None if kernel is None else Together(kernel)
         self._timer: asyncio.TimerHandle | None = None
@@ -110,32 +106,15 @@ class ClientPort:
     @property
     def is_full(self) -> bool:
         """Whether there is no room for another connection."""
-        return len(self.sockets) + len(self.strangers) >= self.connections_max
+        return len(self.sockets) + len(self.strangers.waiting) >= self.connections_max
 
     def _meet(self, tls: ssl.SSLContext, own: socket.socket, host: str) -> None:
         """Count a stranger, and begin to agree with it on a key."""
-        if self.is_full or not self.hosts.admit(host):
+        if self.is_full:
             own.close()
             return
         client = ClientSocket(self, secure=True)
-        self.strangers[client] = host
-        task = self._loop.create_task(self.agree(client, own, tls))
-        self.agreeing.add(task)
-        task.add_done_callback(self.agreeing.discard)
-
-    async def agree(self, client: ClientSocket, own: socket.socket, tls: ssl.SSLContext) -> None:
-        """Agree with a stranger on a key; from then on it is like any other client."""
-        try:
-            with suppress(OSError):  # whatever goes wrong is its own affair
-                await self._handshakes.agree(client, own, tls, PATIENCE_MS / 1000)
-        finally:
-            self.is_no_stranger(client)
-
-    def is_no_stranger(self, client: ClientSocket) -> None:
-        """Count a connection no longer as one that has yet to agree on a key."""
-        host = self.strangers.pop(client, None)
-        if host is not None:
-            self.hosts.dismiss(host)
+        self.strangers.meet(client, own, tls, host=host, within_s=PATIENCE_MS / 1000)
 
     def flush(self) -> None:
         """Send what the conversations have gathered: one write per connection and turn.
@@ -232,8 +211,7 @@ class ClientPort:
         if self._timer is not None:
             self._timer.cancel()
         self._listeners.close()
-        for task in self.agreeing:
-            task.cancel()
+        self.strangers.close()
         self._bytes_per_turn = sys.maxsize  # there will not be another one
         self.flush()
         while self.hall.told or self.zookeeper.told:
@@ -286,7 +264,7 @@ class ClientSocket(asyncio.Protocol):
         self._counters.client_connections_total += 1
         peer = transport.get_extra_info("peername")
         host = peer[0] if peer else ""
-        port.is_no_stranger(self)
+        port.strangers.forget(self)
         if port.is_full or not port.hosts.admit(host):
             transport.abort()
             return

@@ -242,9 +242,9 @@ async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeyp
         dialled[0][1].write(b"GET / HTTP/1.1\r\n\r\n")
         while port.is_full:
             await asyncio.sleep(0.002)
-        while port.agreeing:  # the other one, until patience ends
+        while port.strangers.agreeing:  # the other one, until patience ends
             await asyncio.sleep(0.002)
-    assert not port.strangers
+    assert not port.strangers.waiting
     assert not port.hosts.connections
     assert EchoTalk.made == []
     for _, writer in dialled:
@@ -253,7 +253,7 @@ async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeyp
 
 async def test_who_agrees_on_a_key_waits_for_its_turn(port):
     turns = asyncio.Semaphore(0)
-    port._handshakes._turns.begin = lambda _has_left: turns.acquire()
+    port.strangers._handshakes._turns.begin = lambda _has_left: turns.acquire()
     await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     place = port._listeners.servers[1].sockets[0].getsockname()
     reader, writer = await asyncio.open_connection(*place)
