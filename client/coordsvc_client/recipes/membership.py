@@ -172,6 +172,12 @@ class Membership:
 
     def _begin_keeping(self) -> None:
         self._keeper = self._client.loop.create_task(self._keep(), name="coordsvc-member")
+        self._keeper.add_done_callback(self._keeper_ended)
+
+    def _keeper_ended(self, keeper: asyncio.Task[None]) -> None:
+        """It may have been coming back. Look later: who cancels all tasks may be about to end."""
+        if keeper is self._keeper:
+            self._client.loop.call_later(PAUSE_S, lambda: self._state_changed(self._client.state))
 
     async def _announce(self) -> None:
         """Create the node; one of the same name from an earlier session gives way."""

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from coordsvc_client import BadRequest, Closed, Timeout
+from coordsvc_client import BadRequest, Closed, State, Timeout
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
@@ -61,3 +61,21 @@ async def test_who_could_never_join_is_told_so_without_a_server():
         await cut_off(cluster)
         with pytest.raises(BadRequest):
             await c.join("/web").__aenter__()
+
+
+@pytest.mark.parametrize("turns", range(6))
+@virtual
+async def test_a_member_comes_back_although_its_task_is_cancelled_on_the_way(turns):
+    cluster, before, is_back = FakeCluster(), asyncio.all_tasks(), asyncio.Event()
+    async with await cluster.connect() as c, c.join("/web", name="me"):
+        await cut_off(cluster)
+        cluster.expire(c.session)
+        c.on_state(lambda state: state is State.CONNECTED and is_back.set())
+        cluster.down.clear()
+        await is_back.wait()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        for task in asyncio.all_tasks() - before:
+            task.cancel()
+        await asyncio.sleep(10)
+        assert (await c.get("/web/me")).owner == c.session
