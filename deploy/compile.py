@@ -43,6 +43,7 @@ ROOMS: Final = (
     "coordsvc/replica/**/*.py",
     "coordsvc/protocols/**/*.py",
     "coordsvc/server/clients.py",
+    "coordsvc/server/closing.py",
     "coordsvc/server/counters.py",
     "coordsvc/server/disk.py",
     "coordsvc/server/driver.py",

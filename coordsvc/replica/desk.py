@@ -9,6 +9,7 @@ writes take effect in order.
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import islice
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits
@@ -223,9 +224,9 @@ class Desk:
         for client in list(self.connected):
             client.leader_changed(leader, term)
 
-    def send_away(self, code: int, text: str) -> None:
-        """Have every client go elsewhere; its session lives on."""
-        for client in list(self.connected):
+    def send_away(self, code: int, text: str, *, most: int | None = None) -> None:
+        """Have every client go elsewhere, or at `most` so many; their sessions live on."""
+        for client in list(islice(self.connected, most)):
             client.rejected(code, text)
 
     def send_away_unheard(self, unheard_ms: Millis, machine: StateMachine) -> None:

@@ -19,6 +19,7 @@ from coordsvc.protocols.talk import Talk
 from coordsvc.protocols.zookeeper.conversation import ZooKeeperConversation
 from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall
 from coordsvc.protocols.zookeeper.surveys import go_on
+from coordsvc.server.closing import Closing
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.hosts import Hosts
@@ -66,8 +67,9 @@ class ClientPort:
         """All of them, also those whose language is not told yet."""
         self._loop = asyncio.get_running_loop()
         self.intake = Intake()
-        self._listeners = Listeners()
-        self.connections_max = min(CONNECTIONS_MAX, self._listeners.room)
+        self.closing = Closing()
+        self.listeners = Listeners()
+        self.connections_max = min(CONNECTIONS_MAX, self.listeners.room)
         self.hosts = Hosts(per_host_max)
         self.strangers = Strangers(self.hosts)
         kernel = KernelSend.open()
@@ -93,13 +95,13 @@ class ClientPort:
             OSError: the address cannot be had.
 
         """
-        await self._listeners.add(
+        await self.listeners.add(
             lambda: ClientSocket(self) if tls is None else Stranger(partial(self._meet, tls())),
             host,
             port,
             secure=tls is not None,
         )
-        self.connections_max = min(self.connections_max, self._listeners.room)
+        self.connections_max = min(self.connections_max, self.listeners.room)
         if self._timer is None:
             self._timer = self._loop.call_later(LOOK_S, self._look_after)
 
@@ -210,7 +212,7 @@ class ClientPort:
         """Stop accepting, and close every connection."""
         if self._timer is not None:
             self._timer.cancel()
-        self._listeners.close()
+        self.listeners.close()
         self.strangers.close()
         self._bytes_per_turn = sys.maxsize  # there will not be another one
         self.flush()
@@ -287,7 +289,7 @@ class ClientSocket(asyncio.Protocol):
         if size <= FEW_BYTES and few.room and not self._held:
             few.room -= 1
         elif not is_portion and self._has_to_queue(size):
-            self._port.intake.offer(self, data)
+            self._port.intake.offer(self, data, is_greeting=self._conversation is None)
             return
         self._counters.bytes_in += size
         conversation = self._conversation
@@ -317,12 +319,7 @@ class ClientSocket(asyncio.Protocol):
             driver.schedule()
 
     def _has_to_queue(self, size: int) -> bool:
-        """A greeting need not: until it is read, nobody can vouch for its session."""
-        if self._held:
-            return True
-        if size <= FEW_BYTES:
-            return self._conversation is not None
-        return not self._port.intake.admits(size)
+        return self._held or size <= FEW_BYTES or not self._port.intake.admits(size)
 
     def _begin(self, first: bytes) -> Conversation | None:
         """Return a conversation in the language of the first bytes, once they tell it."""
@@ -392,11 +389,15 @@ class ClientSocket(asyncio.Protocol):
         else:
             transport.resume_reading()
 
-    def eof_received(self) -> None:
-        """The client has said all; the connection is closed after this."""
+    def eof_received(self) -> bool:
+        """The client has said all. Return whether closing is left to us: TLS does not wait."""
         self._port.intake.finish(self)
         if not self._driver.stopped:
             self.flush()
+        if self.secure or self._transport is None:
+            return False
+        self._port.closing.add(self._transport)
+        return True
 
     def connection_lost(self, _exc: Exception | None) -> None:
         """End the conversation. Right after this the socket is closed, and its number reused."""

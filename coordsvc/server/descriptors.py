@@ -18,6 +18,7 @@ RESERVED: Final = 128
 HIGHEST: Final = 20_480
 """Beyond all that a node has open with as many clients as it takes."""
 HIGH_COPIES: Final = 16
+"""For the links to other members, and for the client ports."""
 FEW_FILES: Final = 1_024
 """So many are closed in no time."""
 

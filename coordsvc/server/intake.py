@@ -68,13 +68,15 @@ class Source(Protocol):
 class Intake:
     """Holds what there is no time for, in queues that do not wait for one another."""
 
-    __slots__ = ("_bulk", "_little", "_rests", "few")
+    __slots__ = ("_bulk", "_greetings", "_little", "_rests", "few")
 
     def __init__(self, clock: Callable[[], float] = _clock_ms) -> None:
         """Prepare; `clock` tells milliseconds and their fractions."""
         self.few = _Queue(clock, FEW_AT_ONCE, reads_on=True)
         """Most of these wait for their answer, so it would only cost to stop reading. Sockets count
         down its `room` themselves: a call for each read would show."""
+        self._greetings = _Queue(clock, reads_on=True)
+        """Short ones wait behind no request: until one is read, nobody vouches for its session."""
         self._bulk = _Queue(clock)
         self._little = _Queue(clock, AT_ONCE_BYTES)
         self._rests = _Queue(clock)
@@ -88,15 +90,16 @@ class Intake:
         self._little.room -= size
         return self._little.room >= 0
 
-    def offer(self, source: Source, data: bytes) -> None:
+    def offer(self, source: Source, data: bytes, *, is_greeting: bool = False) -> None:
         """Have `source` take `data`: as much now as there is time for, behind what is held."""
-        if source in self.few.held and len(self.few.held[source]) + len(data) > FEW_BYTES:
-            data = self.few.drop(source) + data
+        queue = self._queue_of(source)
+        if queue is not None and queue.reads_on and len(queue.held[source]) + len(data) > FEW_BYTES:
+            data, queue = queue.drop(source) + data, None
             source.hold(False)
-        if (queue := self._queue_of(source)) is not None:
+        if queue is not None:
             queue.held[source] += data
         elif len(data) <= FEW_BYTES:
-            self.few.offer(source, data)
+            (self._greetings if is_greeting else self.few).offer(source, data)
         elif len(data) <= LITTLE_BYTES:
             self._little.offer(source, data)
         elif len(data) <= source.missing_bytes + FEW_BYTES:
@@ -117,13 +120,13 @@ class Intake:
         They may end a session or give up a lock, for which no client awaits the answer.
         """
         queue = self._queue_of(source)
-        if queue is self.few:
-            source.data_received(self.few.drop(source), True)
+        if queue is not None and queue.reads_on:
+            source.data_received(queue.drop(source), True)
             return b""
         return b"" if queue is None else queue.drop(source)
 
     def _queue_of(self, source: Source) -> _Queue | None:
-        for queue in (self.few, self._bulk, self._little, self._rests):
+        for queue in (self.few, self._greetings, self._bulk, self._little, self._rests):
             if source in queue.held:
                 return queue
         return None
@@ -133,7 +136,7 @@ class _Queue:
     """One read of each connection; they take turns."""
 
     __slots__ = (
-        "_at_once", "_clock", "_left_at", "_loop", "_reads_on", "_signs_at", "_until", "held",
+        "_at_once", "_clock", "_left_at", "_loop", "_signs_at", "_until", "held", "reads_on",
         "room",
     )  # fmt: skip
 
@@ -144,7 +147,8 @@ class _Queue:
         self.room = at_once
         """For bytes, or reads, that pass it by; there is none while any wait."""
         self._at_once = at_once
-        self._reads_on = reads_on
+        self.reads_on = reads_on
+        """Whether who waits here is still read; it has no more than `FEW_BYTES` here then."""
         self._clock = clock
         self._loop = asyncio.get_running_loop()
         self._signs_at: OrderedDict[Source, float] = OrderedDict()
@@ -161,7 +165,7 @@ class _Queue:
                 self._left_at = now
             self.held[source] = bytearray(left)
             self._signs_at[source] = now + SIGN_OF_LIFE_MS
-            source.hold(True, self._reads_on)
+            source.hold(True, self.reads_on)
         elif self._has_time():
             self.room = self._at_once
 

@@ -7,10 +7,11 @@ accepted keeps no session alive. So a port is listened at by several descriptors
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Callable
 from typing import Final
 
-from coordsvc.server.descriptors import left_for_clients
+from coordsvc.server.descriptors import high_copy, left_for_clients
 from coordsvc.server.socket_options import watch_over
 from coordsvc.server.turns import SHARES_MAX
 
@@ -32,6 +33,8 @@ class Listeners:
         self.servers: list[asyncio.Server] = []
         """One for each address that was added."""
         self._copies: list[asyncio.Server] = []
+        self._high_copies: list[int] = []
+        """If this process dies, who dials it is refused at once and not after all its clients."""
 
     @property
     def room(self) -> int:
@@ -55,6 +58,8 @@ class Listeners:
             # A client with a session ends with that; one that only reads would stay for ever.
             # Connections inherit it: to tell each took a tenth of what it costs to let one in.
             watch_over(listener, idle_s=60, interval_s=10, probes=6)
+            if (copy := high_copy(listener.fileno())) is not None:
+                self._high_copies.append(copy)
         await server.start_serving()
         per_turn = SHARES_MAX if secure else ACCEPTED_PER_TURN
         copies = min(per_turn - 1, self.room // CLIENTS_PER_COPY)
@@ -65,3 +70,5 @@ class Listeners:
         """Accept no more."""
         for server in (*self.servers, *self._copies):
             server.close()
+        while self._high_copies:
+            os.close(self._high_copies.pop())

@@ -31,6 +31,7 @@ from coordsvc.server.addresses import Address
 from coordsvc.server.allocator import HoleWatch, trimmer
 from coordsvc.server.certificates import Certificates
 from coordsvc.server.clients import ClientPort
+from coordsvc.server.closing import CLOSED_PER_ROUND
 from coordsvc.server.collector import Collector
 from coordsvc.server.config import Settings
 from coordsvc.server.counters import Counters
@@ -205,9 +206,7 @@ class Server:
         """Hand leadership over, say goodbye to clients, close the doors, finish the log."""
         self.replica.stopping = True
         await self._hand_over()
-        self.replica.desk.send_away(codes.STOPPING, "this server is stopping")
-        self.driver.schedule()
-        await asyncio.sleep(0)
+        await self._send_clients_away()
         await self.clients.close()
         await asyncio.sleep(0)
         await self.links.close()
@@ -218,6 +217,15 @@ class Server:
         self.collector.close()
         await self.driver.close()
         self.folder.close()
+
+    async def _send_clients_away(self) -> None:
+        """A share in each round: the rest are served meanwhile, and hear who leads now."""
+        self.clients.listeners.close()
+        desk = self.replica.desk
+        for _ in range(len(desk.connected) // CLOSED_PER_ROUND + 1):
+            desk.send_away(codes.STOPPING, "this server is stopping", most=CLOSED_PER_ROUND)
+            self.driver.schedule()
+            await asyncio.sleep(0)
 
     async def _hand_over(self) -> None:
         loop = asyncio.get_running_loop()

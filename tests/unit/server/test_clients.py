@@ -59,7 +59,7 @@ async def port(monkeypatch):
 
 
 async def dial(port):
-    place = port._listeners.servers[0].sockets[0].getsockname()
+    place = port.listeners.servers[0].sockets[0].getsockname()
     return await asyncio.open_connection(*place)
 
 
@@ -206,7 +206,7 @@ async def test_a_second_port_speaks_tls_and_knows_whom_a_certificate_names(port,
         clients=OPTIONAL,
     )
     await port.listen("127.0.0.1", 0, lambda: context)
-    place = port._listeners.servers[1].sockets[0].getsockname()
+    place = port.listeners.servers[1].sockets[0].getsockname()
     for pair, known in ((bob, (("x509", "CN=bob,O=Example"),)), (None, ())):
         own = ssl.create_default_context(cafile=ca.certificate)
         if pair is not None:
@@ -227,7 +227,7 @@ async def test_a_second_port_speaks_tls_and_knows_whom_a_certificate_names(port,
 async def test_who_never_agrees_on_a_key_is_one_of_the_connections(port, monkeypatch):
     monkeypatch.setattr(module, "PATIENCE_MS", 500)
     await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
-    place = port._listeners.servers[1].sockets[0].getsockname()
+    place = port.listeners.servers[1].sockets[0].getsockname()
     port.connections_max = port.hosts.connections_max = 2
     with monkeypatch.context() as full:
         full.setattr("os.dup", lambda _: 10**9)  # no descriptor is left
@@ -255,7 +255,7 @@ async def test_who_agrees_on_a_key_waits_for_its_turn(port):
     turns = asyncio.Semaphore(0)
     port.strangers._handshakes._turns.begin = lambda _has_left: turns.acquire()
     await port.listen("127.0.0.1", 0, lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
-    place = port._listeners.servers[1].sockets[0].getsockname()
+    place = port.listeners.servers[1].sockets[0].getsockname()
     reader, writer = await asyncio.open_connection(*place)
     writer.write(b"GET / HTTP/1.1\r\n\r\n")
     refused = asyncio.create_task(reader.read())

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from coordsvc.server import intake, socket_options
+from coordsvc.server import closing, intake, socket_options
 from coordsvc.server.clients import ClientSocket
 from coordsvc_client.wire.framing import frame_of
 from tests.unit.server import test_clients
@@ -199,8 +199,7 @@ def crowded(port, monkeypatch):
         port.intake.few.room = 0
         for _ in range(2):
             port.intake.offer(Mock(missing_bytes=0), b"ahead")
-        socket = ClientSocket(port)
-        socket.connection_made(Mock(get_extra_info={}.get, is_closing=lambda: False))
+        socket = connected(port)
         socket.data_received(greeting)
         assert port.driver.counters.bytes_in == len(greeting), "a greeting does not wait"
         return socket, EchoTalk.made[0]
@@ -234,4 +233,76 @@ async def test_a_zookeeper_client_that_ends_its_half_is_answered(port, crowded, 
     socket.data_received(b"read")
     port.driver.stopped = stopped
     socket.eof_received()
-    assert b"".join(call.args[0] for call in socket._transport.write.mock_calls) == sent
+    assert sent_to(socket) == sent
+
+
+def connected(port, *, secure=False):
+    socket = ClientSocket(port, secure=secure)
+    socket.connection_made(Mock(get_extra_info={}.get, is_closing=lambda: False))
+    return socket
+
+
+@pytest.fixture
+def greeters(port, monkeypatch):
+    """Return four connections that have greeted in a round that has time for one of them."""
+    monkeypatch.setattr(intake, "SHARE_MS", 0)
+
+    def greet():
+        port.intake.few.room = 0
+        sockets = [connected(port) for _ in range(4)]
+        for socket in sockets:
+            socket.data_received(b"hello")
+        return sockets
+
+    return greet
+
+
+def sent_to(socket):
+    return b"".join(call.args[0] for call in socket._transport.write.mock_calls)
+
+
+async def test_greetings_of_very_many_take_turns_and_keep_no_request_waiting(port, greeters):
+    known = connected(port)
+    known.data_received(b"X")
+    sockets = greeters()
+    known.data_received(b"ping")
+    assert sent_to(known) == b"Xping"
+    for taken in range(1, 5):
+        assert list(map(sent_to, sockets)) == [b"hello"] * taken + [b""] * (4 - taken)
+        await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize(("size", "is_paused"), [(9, False), (4 * intake.PORTION_BYTES, True)])
+async def test_what_follows_a_greeting_that_waits_stays_behind_it_and_is_bounded(
+    greeters, size, is_paused
+):
+    socket = greeters()[-1]
+    socket.data_received(b"X" * size)
+    assert socket._transport.pause_reading.called is is_paused
+    for _ in range(9):
+        await asyncio.sleep(0)
+    assert sent_to(socket) == b"hello" + b"X" * size
+
+
+async def test_words_that_wait_are_answered_although_their_senders_end_their_half(port, greeters):
+    port.words = lambda _word: b"imok"
+    sockets = greeters()
+    for socket in sockets:
+        socket.eof_received()
+        assert sent_to(socket) == b"imok"
+
+
+async def test_a_greeting_that_waits_goes_with_its_connection(port, greeters):
+    greeters()[1].connection_lost(None)
+    for _ in range(4):
+        await asyncio.sleep(0)
+    assert len(EchoTalk.made) == len(port.connections) == 3
+
+
+async def test_who_hang_up_together_are_closed_in_turns_unless_tls_does_it(port, monkeypatch):
+    monkeypatch.setattr(closing, "CLOSED_PER_ROUND", 1)
+    sockets = [connected(port), connected(port), connected(port, secure=True)]
+    assert [socket.eof_received() for socket in sockets] == [True, True, False]
+    for closed in ([True, False, False], [True, True, False]):
+        assert [socket._transport.close.called for socket in sockets] == closed
+        await asyncio.sleep(0)

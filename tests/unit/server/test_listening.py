@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPIDLE, create_connection
 
 import pytest
@@ -75,3 +76,10 @@ def test_few_descriptors_and_a_port_with_tls_have_few_copies_or_none(
 ):
     monkeypatch.setattr(listening, "left_for_clients", lambda: left)
     assert uvloop.run(accept(secure=secure))[1] == due
+
+
+def test_a_port_has_a_high_copy_which_does_not_keep_it_open(monkeypatch):
+    copied = []
+    monkeypatch.setattr(listening, "high_copy", lambda low: copied.append(low) or os.dup(low))
+    uvloop.run(accept(secure=False))
+    assert len(copied) == 1

@@ -150,6 +150,27 @@ async def test_a_leader_that_stops_hands_over_and_says_goodbye(three):
     caller.close()
 
 
+async def test_a_node_that_stops_lets_nobody_in_and_serves_who_is_not_yet_sent_away(
+    one, monkeypatch
+):
+    monkeypatch.setattr("coordsvc.server.server.CLOSED_PER_ROUND", 2)
+    server = await one.start_all()
+    callers = [await Caller.dial(server) for _ in range(61)]
+    for caller in callers:
+        await caller.next(ops.WELCOME)
+    stopping = asyncio.create_task(one.stop("n1"))
+    assert (await callers[0].next(ops.GOODBYE))[1] == codes.STOPPING
+    with pytest.raises(ConnectionRefusedError):
+        await Caller.dial(server)
+    callers[-1].send([ops.GET, 1, ops.STALE, 0, "/"])
+    assert (await callers[-1].next(1))[1] == codes.OK
+    await stopping
+    for caller in callers[1:]:
+        assert (await caller.next(ops.GOODBYE))[1] == codes.STOPPING
+    for caller in callers:
+        caller.close()
+
+
 async def test_a_node_that_was_away_catches_up(three):
     leader = await three.start_all()
     away = next(name for name in three.servers if name != leader.settings.node)

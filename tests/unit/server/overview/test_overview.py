@@ -31,7 +31,7 @@ def overview(node):
 @pytest.fixture
 async def client(node, overview):
     await node.server.clients.listen("127.0.0.1", 0)
-    port = node.server.clients._listeners.servers[0].sockets[0].getsockname()[1]
+    port = node.server.clients.listeners.servers[0].sockets[0].getsockname()[1]
     made = KazooClient(f"127.0.0.1:{port}")
     await asyncio.to_thread(made.start, 10)
     yield made
@@ -41,7 +41,7 @@ async def client(node, overview):
 
 
 async def ask(node, word):
-    port = node.server.clients._listeners.servers[0].sockets[0].getsockname()[1]
+    port = node.server.clients.listeners.servers[0].sockets[0].getsockname()[1]
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(word)
     text = await reader.read()

@@ -1,0 +1,38 @@
+"""Connections of clients that all hang up at once are closed a share in each round of the loop.
+
+They do when they move to a new leader, or a proxy ends. To close ten thousand takes a third of a
+second, in which a follower would acknowledge nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from typing import Final
+
+CLOSED_PER_ROUND: Final = 128
+"""Some milliseconds; and many more than are accepted in a round, so that they make room in time."""
+
+
+class Closing:
+    """The line of those that are to be closed."""
+
+    def __init__(self) -> None:
+        self._closed = 0
+        """In this round. Unless it is 0 a next round is coming."""
+        self._waiting: deque[asyncio.BaseTransport] = deque()
+
+    def add(self, transport: asyncio.BaseTransport) -> None:
+        """Close it now, or in its turn."""
+        if self._closed == CLOSED_PER_ROUND:
+            self._waiting.append(transport)
+            return
+        if not self._closed:
+            asyncio.get_running_loop().call_soon(self._next_round)
+        self._closed += 1
+        transport.close()
+
+    def _next_round(self) -> None:
+        self._closed = 0
+        for _ in range(min(len(self._waiting), CLOSED_PER_ROUND)):
+            self.add(self._waiting.popleft())
