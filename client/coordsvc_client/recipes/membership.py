@@ -164,10 +164,12 @@ class Membership:
         return node if node is not None and node.owner == self._client.session else None
 
     def _state_changed(self, state: State) -> None:
-        node = self._node
-        if state is State.CONNECTED and node is not None and node.owner != self._client.session:
+        if state is not State.CONNECTED or self._node is None:
+            return
+        is_unkept = self._keeper is not None and self._keeper.cancelled()  # with all of a program's
+        if not self._is_announced or (is_unkept and self._data is not self._accepted):
             self._session_changed.set()
-            if self._keeper is not None and self._keeper.cancelled():  # with all of a program's
+            if is_unkept:
                 self._begin_keeping()
 
     def _begin_keeping(self) -> None:

@@ -79,3 +79,24 @@ async def test_a_member_comes_back_although_its_task_is_cancelled_on_the_way(tur
             task.cancel()
         await asyncio.sleep(10)
         assert (await c.get("/web/me")).owner == c.session
+
+
+@virtual
+async def test_what_was_set_on_the_way_back_is_announced_although_the_task_is_cancelled():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.join("/web", b"old", name="me") as me:
+        create = me._create
+
+        async def create_and_be_cancelled(path, data):
+            await me.set(b"new")
+            node = await create(path, data)
+            await cut_off(cluster)
+            me._keeper.cancel()
+            return node
+
+        me._create = create_and_be_cancelled
+        cluster.expire(c.session)
+        await asyncio.wait([me._keeper])
+        cluster.down.clear()
+        await asyncio.sleep(10)
+        assert (await c.get("/web/me")).data == b"new"
