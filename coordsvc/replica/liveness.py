@@ -15,6 +15,8 @@ STOOD_STILL_MS: Final = 1_000
 """Who has not looked for longer has not listened either: it looks many times a second."""
 SPARE_DEADLINES: Final = 1_000
 """So many beyond two for each session may stand in the heap, of sessions that have ended."""
+LAPSED_AT_ONCE_MAX: Final = 1_000
+"""Some 20 ms of a leader. To a new one all that died with the old are due in the same moment."""
 
 
 class Liveness:
@@ -84,13 +86,13 @@ class Liveness:
         return True
 
     def lapse(self, now: Millis) -> list[SessionId]:
-        """Return the sessions that have newly lapsed; their expiry is to be proposed."""
+        """Return sessions that have newly lapsed, the earliest; their expiry is to be proposed."""
         if now > self._looked_at + STOOD_STILL_MS:
             self._pass_over(now - self._looked_at, now)
         self._looked_at = now
         over: list[SessionId] = []
         heap = self._heap
-        while heap and heap[0][0] <= now:
+        while heap and heap[0][0] <= now and len(over) < LAPSED_AT_ONCE_MAX:
             _, session = heapq.heappop(heap)
             timeout = self._timeouts.get(session)
             if timeout is None or session in self.lapsed:

@@ -3,7 +3,7 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coordsvc.replica.liveness import SPARE_DEADLINES, Liveness
+from coordsvc.replica.liveness import LAPSED_AT_ONCE_MAX, SPARE_DEADLINES, Liveness
 
 
 def leading(now=0, **timeouts):
@@ -138,3 +138,13 @@ def test_sessions_that_have_ended_are_not_kept_until_they_would_have_lapsed():
         liveness.ended(session)
     assert len(liveness._heap) < 1.1 * SPARE_DEADLINES
     assert [liveness.lapse(now) for now in (99, 100, 129, 130)] == [[], [1], [], [2]]
+
+
+def test_thousands_lapse_a_share_at_a_time_and_who_is_heard_before_its_turn_lives():
+    liveness, last = Liveness(), LAPSED_AT_ONCE_MAX + 2
+    liveness.lead(dict.fromkeys(range(1, last + 1), 100), 0)
+    assert liveness.lapse(100) == list(range(1, last - 1))
+    assert liveness.heard(last, 120)
+    assert liveness.lapse(150) == [last - 1]
+    assert liveness.lapse(219) == []
+    assert liveness.lapse(220) == [last]
