@@ -390,13 +390,16 @@ class ClientSocket(asyncio.Protocol):
             transport.resume_reading()
 
     def eof_received(self) -> bool:
-        """The client has said all. Return whether closing is left to us: TLS does not wait."""
+        """The client has said all. Return whether closing is left to us, for its turn.
+
+        TLS does not wait; nor may what takes up the room of a host that is about to dial again.
+        """
         self._port.intake.finish(self)
         if not self._driver.stopped:
             self.flush()
-        if self.secure or self._transport is None:
+        if self.secure or self._port.hosts.connections_max or self._transport is None:
             return False
-        self._port.closing.add(self._transport)
+        self._port.closing.add(self._transport.close)
         return True
 
     def connection_lost(self, _exc: Exception | None) -> None:
@@ -466,7 +469,7 @@ class ClientSocket(asyncio.Protocol):
         waits = conversation is None or conversation.closed or conversation.waits_for_greeting
         patient = self._since > now - PATIENCE_MS
         if (waits and not patient) or (conversation is not None and conversation.is_silent(now)):
-            transport.abort()
+            self._port.closing.add(transport.abort)
 
     def close(self) -> None:
         """Close when everything is sent."""

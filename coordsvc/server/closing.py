@@ -1,6 +1,6 @@
-"""Connections of clients that all hang up at once are closed a share in each round of the loop.
+"""Connections of clients that are all gone at once are closed a share in each round of the loop.
 
-They do when they move to a new leader, or a proxy ends. To close ten thousand takes a third of a
+They are when they move to a new leader, or a proxy ends. To close ten thousand takes a third of a
 second, in which a follower would acknowledge nothing.
 """
 
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from typing import Final
 
 CLOSED_PER_ROUND: Final = 128
@@ -20,17 +21,17 @@ class Closing:
     def __init__(self) -> None:
         self._closed = 0
         """In this round. Unless it is 0 a next round is coming."""
-        self._waiting: deque[asyncio.BaseTransport] = deque()
+        self._waiting: deque[Callable[[], None]] = deque()
 
-    def add(self, transport: asyncio.BaseTransport) -> None:
-        """Close it now, or in its turn."""
+    def add(self, close: Callable[[], None]) -> None:
+        """Call what closes a connection: now, or in its turn."""
         if self._closed == CLOSED_PER_ROUND:
-            self._waiting.append(transport)
+            self._waiting.append(close)
             return
         if not self._closed:
             asyncio.get_running_loop().call_soon(self._next_round)
         self._closed += 1
-        transport.close()
+        close()
 
     def _next_round(self) -> None:
         self._closed = 0

@@ -49,6 +49,7 @@ COMMIT_NEWS_MS: Final = 10
 """A follower without clients hears of a commit within so long; one with clients at once. Under load
 the next append tells it before that: a shorter wait costs the leader a timer for each batch."""
 HAND_OVER_S: Final = 2.0  # a stopping leader waits at most so long for its successor
+SEND_AWAY_MS: Final = 3_000  # clients that a stopping node still has by then go all at once
 
 
 class Server:
@@ -221,9 +222,12 @@ class Server:
     async def _send_clients_away(self) -> None:
         """A share in each round: the rest are served meanwhile, and hear who leads now."""
         self.clients.listeners.close()
-        desk = self.replica.desk
-        for _ in range(len(desk.connected) // CLOSED_PER_ROUND + 1):
-            desk.send_away(codes.STOPPING, "this server is stopping", most=CLOSED_PER_ROUND)
+        desk, until = self.replica.desk, monotonic_ms() + SEND_AWAY_MS
+        most: int | None = CLOSED_PER_ROUND
+        while most is not None:
+            if len(desk.connected) <= most or monotonic_ms() >= until:
+                most = None
+            desk.send_away(codes.STOPPING, "this server is stopping", most=most)
             self.driver.schedule()
             await asyncio.sleep(0)
 

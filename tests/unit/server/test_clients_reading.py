@@ -306,3 +306,18 @@ async def test_who_hang_up_together_are_closed_in_turns_unless_tls_does_it(port,
     for closed in ([True, False, False], [True, True, False]):
         assert [socket._transport.close.called for socket in sockets] == closed
         await asyncio.sleep(0)
+
+
+async def test_who_hangs_up_makes_room_for_its_host_at_once(port):
+    port.hosts.connections_max = 60
+    assert connected(port).eof_received() is False, "the loop closes it"
+
+
+async def test_who_fall_silent_together_are_cut_off_in_turns(port, monkeypatch):
+    monkeypatch.setattr(closing, "CLOSED_PER_ROUND", 1)
+    sockets = [connected(port), connected(port)]
+    for socket in sockets:
+        socket.end_if_idle(1 << 60)
+    for cut in ([True, False], [True, True]):
+        assert [socket._transport.abort.called for socket in sockets] == cut
+        await asyncio.sleep(0)

@@ -2,7 +2,6 @@
 
 import asyncio
 from functools import partial
-from types import SimpleNamespace
 
 from coordsvc.server.closing import CLOSED_PER_ROUND, Closing
 
@@ -12,7 +11,7 @@ async def test_many_are_closed_a_share_a_round_in_their_order_and_so_are_the_nex
     for _crowd in range(2):
         closed: list[int] = []
         for number in range(count):
-            closing.add(SimpleNamespace(close=partial(closed.append, number)))
+            closing.add(partial(closed.append, number))
         for due in (CLOSED_PER_ROUND, 2 * CLOSED_PER_ROUND, count):
             assert closed == list(range(due))
             await asyncio.sleep(0)

@@ -171,6 +171,16 @@ async def test_a_node_that_stops_lets_nobody_in_and_serves_who_is_not_yet_sent_a
         caller.close()
 
 
+async def test_a_node_that_stops_has_only_so_long_for_its_goodbyes(one, monkeypatch):
+    monkeypatch.setattr("coordsvc.server.server.CLOSED_PER_ROUND", 0)
+    monkeypatch.setattr("coordsvc.server.server.SEND_AWAY_MS", 20)
+    caller = await Caller.dial(await one.start_all())
+    await caller.next(ops.WELCOME)
+    await asyncio.wait_for(one.stop("n1"), 5)
+    assert (await caller.next(ops.GOODBYE))[1] == codes.STOPPING
+    caller.close()
+
+
 async def test_a_node_that_was_away_catches_up(three):
     leader = await three.start_all()
     away = next(name for name in three.servers if name != leader.settings.node)
