@@ -102,7 +102,7 @@ def compare_loops(
     with (
         contextlib.ExitStack() as running,
         Nodes(options.folder / "side") as nodes,
-        LoadGenerator() as generator,
+        LoadGenerator(event_loop=options.event_loop) as generator,
         LoadGenerator() as holder,
     ):
         for peer in peers:
@@ -304,9 +304,16 @@ def _tell(
     found: Sequence[Comparison], services: Sequence[str], options: argparse.Namespace
 ) -> None:
     report.print_comparisons(found, services)
-    print("our closed loops", "awaited their calls" if options.awaited else "asked by `submit`")
+    way = "awaited their calls" if options.awaited else "asked by `submit`"
+    print(f"our closed loops {way}, on the event loop of {options.event_loop}")
     if options.out:
         rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
         report.write_results(
-            options.out, found, services, rounds=rounds, seconds=seconds, awaited=options.awaited
+            options.out,
+            found,
+            services,
+            rounds=rounds,
+            seconds=seconds,
+            awaited=options.awaited,
+            event_loop=options.event_loop,
         )

@@ -85,12 +85,12 @@ def require_alike(tree: Path) -> None:
 
 
 @contextmanager
-def running(tree: Path, folder: Path) -> Iterator[Build]:
+def running(tree: Path, folder: Path, event_loop: str) -> Iterator[Build]:
     """Run the nodes and the load generator of `tree`, with their data in `folder`."""
     with ExitStack() as processes:
         with _importing_from(tree):
             nodes = processes.enter_context(Nodes(folder))
-            generator = processes.enter_context(LoadGenerator(tree))
+            generator = processes.enter_context(LoadGenerator(tree, event_loop=event_loop))
         fill_keys(generator, nodes)
         yield Build(nodes, generator)
 
@@ -134,8 +134,8 @@ def main(options: argparse.Namespace) -> None:
         raise BuildError(f'no row is chosen: they have names like "{name_of(Loop("lock", 1, 1))}"')
     for number in range(1, CLUSTERS + 1):
         with (
-            running(tree, options.folder / f"other{number}") as other,
-            running(ROOT, options.folder / f"this{number}") as this,
+            running(tree, options.folder / f"other{number}", options.event_loop) as other,
+            running(ROOT, options.folder / f"this{number}", options.event_loop) as this,
         ):
             for loop, pairs in found.items():
                 measure = partial(Build.measure, loop=loop, seconds=seconds)

@@ -33,7 +33,7 @@ from tests.bench import (
     zookeeper,
 )
 from tests.bench.driven import PeersError
-from tests.bench.generator import LoadError, LoadGenerator
+from tests.bench.generator import EVENT_LOOPS, LoadError, LoadGenerator
 from tests.bench.nodes import Nodes, NotDurableError
 from tests.bench.proc import describe_machine, raise_file_limit
 
@@ -167,6 +167,12 @@ def parser() -> argparse.ArgumentParser:
     found.add_argument(
         "--awaited", action="store_true", help="comparisons: our clients await calls and events"
     )
+    found.add_argument(
+        "--event-loop",
+        choices=EVENT_LOOPS,
+        default=EVENT_LOOPS[0],
+        help="comparisons: what our clients run on in closed loops and as watchers",
+    )
     found.add_argument("--only", default="", help="tables: only rows whose name contains this")
     found.add_argument(
         "--without",
@@ -198,6 +204,8 @@ def main() -> int:
         action = builds.main
     elif options.awaited:
         parser().error("--awaited goes with --against or --beside; `client` shows both ways")
+    elif options.event_loop != EVENT_LOOPS[0]:
+        parser().error("--event-loop goes with --against or --beside")
     raise_file_limit()
     signal.signal(signal.SIGTERM, _end)
     print(describe_machine() + ("; compiled" if is_compiled() else ""), flush=True)

@@ -11,6 +11,9 @@ from typing import Self
 
 Json = dict[str, object]
 ROOT = Path(__file__).resolve().parents[2]
+EVENT_LOOPS = ("uvloop", "asyncio")
+"""Modules whose `run` a load generator may be started by; most applications take the second."""
+_LOAD = "tests.bench.load"
 
 
 class LoadError(Exception):
@@ -20,12 +23,13 @@ class LoadError(Exception):
 class LoadGenerator:
     """A process that carries out one job at a time. Use as a context manager."""
 
-    def __init__(self, tree: Path = ROOT) -> None:
+    def __init__(self, tree: Path = ROOT, *, event_loop: str = EVENT_LOOPS[0]) -> None:
         self._tree = tree
+        self._program = f"import {event_loop}, {_LOAD}; {event_loop}.run({_LOAD}.serve())"
 
     def __enter__(self) -> Self:
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "tests.bench.load"],
+            [sys.executable, "-c", self._program],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

@@ -17,8 +17,6 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 
-import uvloop
-
 from coordsvc_client import Client, connect
 from coordsvc_client.endpoints import parse_target
 from coordsvc_client.wire import codes, ops
@@ -387,7 +385,3 @@ async def serve() -> None:
         job = json.loads(line)
         answer = await jobs[job["do"]](job)
         print(json.dumps(answer), flush=True)
-
-
-if __name__ == "__main__":
-    uvloop.run(serve())

@@ -12,6 +12,7 @@ from coordsvc.base.compiled import is_compiled
 from tests.bench import chart, proc, workloads
 from tests.bench.comparison import OURS, Comparison
 from tests.bench.figures import print_table, thousands
+from tests.bench.generator import EVENT_LOOPS
 from tests.bench.goals import Figure
 
 
@@ -95,6 +96,7 @@ def write_results(
     rounds: int,
     seconds: float,
     awaited: bool = False,
+    event_loop: str = EVENT_LOOPS[0],
 ) -> None:
     """Write OUT.json and OUT.svg."""
     out.parent.mkdir(parents=True, exist_ok=True)
@@ -110,6 +112,7 @@ def write_results(
             "rounds": rounds,
             "seconds": seconds,
             "awaited": awaited,
+            "event_loop": event_loop,
         },
         "rows": [comparison.as_dict() for comparison in found],
     }

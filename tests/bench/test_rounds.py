@@ -273,13 +273,22 @@ def test_a_peer_is_not_measured_before_its_sessions_are_open(
         assert counts == []
 
 
-def test_awaited_is_refused_where_it_would_change_nothing(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("words", [["--awaited"], ["--event-loop", "asyncio"]])
+def test_a_way_to_ask_is_refused_where_it_would_change_nothing(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], words: list[str]
 ) -> None:
-    monkeypatch.setattr("sys.argv", ["bench", "limits", "--awaited"])
+    monkeypatch.setattr("sys.argv", ["bench", "limits", *words])
     with pytest.raises(SystemExit):
         main()
-    assert "--awaited goes with --against" in capsys.readouterr().err
+    assert f"{words[0]} goes with --against" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("event_loop", ["uvloop", "asyncio"])
+def test_the_load_generator_runs_on_the_event_loop_that_is_asked_for(event_loop: str) -> None:
+    with LoadGenerator(event_loop=event_loop) as generator:
+        generator.run("drop_clients")
+        loaded = Path(f"/proc/{generator.pid}/maps").read_text()
+    assert ("/uvloop/" in loaded) == (event_loop == "uvloop")
 
 
 @pytest.mark.slow
