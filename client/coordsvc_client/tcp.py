@@ -6,13 +6,17 @@ import asyncio
 import random
 import ssl
 from collections.abc import Awaitable, Callable
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from coordsvc_client.resolver import Resolver
 
 Dial: TypeAlias = Callable[
     [Callable[[], asyncio.Protocol], str, int], Awaitable[asyncio.BaseTransport]
 ]
+READ_BYTES: Final = 120 * 1024
+"""What Python's own event loop asks for at each read, in place of 256 KiB. From 128 KiB on glibc
+maps a block afresh, shrinks and unmaps it: three system calls and two page faults for any answer
+(mallopt(3)). uvloop keeps a buffer, and TLS frees a block by which glibc raises that bound."""
 
 
 def over_tcp(tls: ssl.SSLContext | None = None) -> Dial:
@@ -28,13 +32,15 @@ def over_tcp(tls: ssl.SSLContext | None = None) -> Dial:
         # the others would never have their turn.
         for address in random.sample(addresses, len(addresses)):
             try:
-                connected = await asyncio.get_running_loop().create_connection(
+                transport, _ = await asyncio.get_running_loop().create_connection(
                     factory, address, port, ssl=tls, server_hostname=None if tls is None else host
                 )
             except OSError as error:
                 fault = error
             else:
-                return connected[0]
+                if hasattr(transport, "max_size"):  # not documented, but there since Python 3.4
+                    transport.max_size = READ_BYTES
+                return transport
         raise fault
 
     return dial

@@ -1,8 +1,10 @@
 import asyncio
 import contextlib
+import socket
 
 import pytest
 
+from coordsvc_client import connect
 from coordsvc_client.resolver import Resolver
 from coordsvc_client.tcp import over_tcp
 from tests.name_server import NameServer
@@ -47,3 +49,18 @@ async def test_a_client_connects_although_each_lookup_takes_longer_than_an_attem
             await asyncio.wait_for(dial(asyncio.Protocol, "a.test", 7), 0.01)
         await names.answer_first("a.test")
         assert await asyncio.wait_for(dial(asyncio.Protocol, "a.test", 7), 5) == ("10.0.0.1", 7)
+
+
+async def test_the_loop_of_python_asks_for_less_at_a_read_than_glibc_would_map(server, monkeypatch):
+    asked, recv = [], socket.socket.recv
+
+    def noting(connected, size):
+        if connected.getpeername() == (host, int(port)):
+            asked.append(size)
+        return recv(connected, size)
+
+    host, port = server.endpoint.split(":")
+    monkeypatch.setattr(socket.socket, "recv", noting)
+    async with connect(server.endpoint):
+        pass
+    assert 64 * 1024 <= min(asked) <= max(asked) < 127 * 1024
