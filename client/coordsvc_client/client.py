@@ -132,6 +132,18 @@ class TreeClient(SessionClient):
             NoNode: there is no node at `path`.
 
         """
+        async for page in self.node_pages(path, consistency=consistency, timeout=timeout):
+            for node in page:
+                yield node
+
+    async def node_pages(
+        self,
+        path: str,
+        *,
+        consistency: Consistency = "linearizable",
+        timeout: Seconds | None = None,
+    ) -> AsyncIterator[list[Node]]:
+        """Yield what `nodes` does, as many at a time as one answer has brought."""
         last: str | None = None
         while True:
             pages = self.pages(
@@ -139,10 +151,12 @@ class TreeClient(SessionClient):
             )
             try:
                 async for page, _ in pages:
-                    for item in page:
-                        name, data, stat = cast("tuple[str, bytes | None, object]", item)
-                        yield Node(join(path, name), data or b"", stat_of(stat))
-                        last = name
+                    if items := cast("list[tuple[str, bytes | None, object]]", page):
+                        yield [
+                            Node(join(path, name), data or b"", stat_of(stat))
+                            for name, data, stat in items
+                        ]
+                        last = items[-1][0]
             except CoordError as error:
                 if error.code != codes.CURSOR_LOST:
                     raise

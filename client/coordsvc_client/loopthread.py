@@ -7,7 +7,7 @@ import contextlib
 import os
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
 from functools import partial
 from typing import Generic, Protocol, TypeVar
 
@@ -205,7 +205,7 @@ class LoopThread:
             self.post(giving_back())
             raise
 
-    def each(self, items: AsyncIterator[T]) -> Iterator[T]:
+    def each(self, items: AsyncIterator[T]) -> Generator[T, None, None]:
         """Yield what comes over there."""
 
         async def step() -> T:
@@ -221,6 +221,19 @@ class LoopThread:
             close = getattr(items, "aclose", None)
             if close is not None:
                 self.post(close())
+
+    def each_of(self, batches: AsyncIterator[list[T]]) -> Iterator[T]:
+        """Yield what comes over there in batches: a way there and back costs more than ten items.
+
+        It ends as `each` does, also in the middle of a batch.
+        """
+        with contextlib.closing(self.each(batches)) as fetched:
+            for batch in fetched:
+                for item in batch:
+                    self.refuse_hangs()
+                    if self._stopped:
+                        raise Closed("the client has been closed")
+                    yield item
 
     def post(self, coroutine: Coroutine[object, object, object]) -> None:
         """Run a coroutine over there, behind all that was asked before; do not wait for it."""

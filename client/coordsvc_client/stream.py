@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from types import TracebackType
 from typing import Self
 
@@ -61,6 +61,18 @@ class WatchStream:
                 await arrived
             finally:
                 inbox.waiting.remove(arrived)
+
+    async def batches(self, most: int) -> AsyncIterator[list[Event]]:
+        """Yield each next event with those that wait behind it, at `most` so many in all.
+
+        The stream is closed when this ends.
+        """
+        waiting = self._inbox.events
+        try:
+            async for first in self:
+                yield [first, *(waiting.popleft() for _ in range(min(len(waiting), most - 1)))]
+        finally:
+            await self.aclose()
 
     async def each(self, listener: Callable[[Event], object]) -> None:
         """Do what `async for event in self: listener(event)` does, without a task's turn for each.

@@ -19,9 +19,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from types import TracebackType
-from typing import Self
+from typing import Final, Self
 
 from coordsvc_client import api
 from coordsvc_client.acl import Acl
@@ -41,10 +41,14 @@ from coordsvc_client.recipes import lock as locks
 from coordsvc_client.recipes.membership import Member, MemberData
 from coordsvc_client.silence import SILENCE_MS
 from coordsvc_client.standing import State
+from coordsvc_client.stream import WatchStream
 from coordsvc_client.sync_recipes import Election, Held, Joined, Lock
 from coordsvc_client.transaction import Txn, TxnResult
 
 __all__ = ["Client", "Election", "Held", "Joined", "Lock", "Transaction", "connect"]
+
+EVENTS_AT_ONCE_MAX: Final = 1_000
+"""A thread fetches up to so many of those that wait for it, and never waits for more than one."""
 
 
 class Transaction:
@@ -117,7 +121,7 @@ class Client:
 
     def nodes(self, path: str, *, consistency: Consistency = "linearizable") -> Iterator[Node]:
         """Yield the children of `path` with their data, in order of name."""
-        return self._thread.each(self.aio.nodes(path, consistency=consistency))
+        return self._thread.each_of(self.aio.node_pages(path, consistency=consistency))
 
     def create(
         self,
@@ -216,7 +220,7 @@ class Client:
     ) -> Iterator[Event]:
         """Yield the changes at `path`; block for the next one. None after this call is missed."""
 
-        async def start() -> AsyncIterator[Event]:
+        async def start() -> WatchStream:
             events = self.aio.watch(
                 path, recursive=recursive, children=children, since=since, data=data
             )
@@ -227,7 +231,7 @@ class Client:
                 await events.aclose()
                 raise Timeout("no server has taken the watch up in time", path=path) from None
 
-        return self._thread.each(self._thread.call(start()))
+        return self._thread.each_of(self._thread.call(start()).batches(EVENTS_AT_ONCE_MAX))
 
     def lock(
         self,

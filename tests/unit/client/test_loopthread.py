@@ -25,7 +25,9 @@ def test_closing_ends_what_other_threads_wait_for():
         thread.call(asyncio.sleep(0))
 
 
-def use_what_was_left_behind(client):
+def use_what_was_left_behind(client, listing):
+    with pytest.raises(RuntimeError, match="connect after a fork"):
+        next(listing)
     with pytest.raises(RuntimeError, match="connect after a fork"):
         client.exists("/")
     with pytest.raises(RuntimeError), client.lock("/l"):
@@ -35,10 +37,13 @@ def use_what_was_left_behind(client):
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")  # that is what it is about
 def test_the_child_of_a_fork_is_told_that_the_client_stayed_behind(server):
+    server.answers[ops.CHILDREN] = (codes.OK, [[["a", b"", STAT], ["b", b"", STAT]], 0])
     server.answers[ops.STAT] = (codes.NO_NODE, None)
     with sync.connect(server.endpoint) as c:
+        listing = c.nodes("/")
+        next(listing)
         child = multiprocessing.get_context("fork").Process(
-            target=use_what_was_left_behind, args=(c,)
+            target=use_what_was_left_behind, args=(c, listing)
         )
         child.start()
         child.join(10)

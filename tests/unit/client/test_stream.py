@@ -176,3 +176,33 @@ async def test_closing_a_stream_ends_the_wait_for_a_server_that_takes_it_up():
         await events.aclose()
         async with asyncio.timeout(1):
             assert [event async for event in await entering] == []
+
+
+@virtual
+async def test_a_batch_holds_what_waits_and_no_more_than_is_asked_for():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        batches = events.batches(3)
+        create_many(cluster, c, 5)
+        await asyncio.sleep(0.1)
+        paths = [[event.path for event in await anext(batches)] for _ in range(2)]
+        assert paths == [["/n0", "/n1", "/n2"], ["/n3", "/n4"]]
+        await batches.aclose()
+        await c.create("/later")
+        assert [event async for event in events] == [], "the stream has ended with them"
+
+
+@virtual
+async def test_batches_tell_of_an_overflow_and_of_the_end_behind_what_came_before():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c, c.watch("/", recursive=True) as events:
+        batches = events.batches(2 * inbox.QUEUE_MAX)
+        create_many(cluster, c, inbox.QUEUE_MAX + 5)
+        await asyncio.sleep(0.1)
+        assert len(await anext(batches)) == inbox.QUEUE_MAX
+        assert [event.kind for event in await anext(batches)] == [EventKind.RESYNC]
+        await c.create("/last")
+        await c.close()
+        assert [event.path for event in await anext(batches)] == ["/last"]
+        with pytest.raises(Closed):
+            await anext(batches)

@@ -1,6 +1,9 @@
+from itertools import islice
+from unittest.mock import patch
+
 import pytest
 
-from coordsvc_client import BadRequest, LockLost, NoNode, State, Timeout, sync
+from coordsvc_client import BadRequest, Closed, LockLost, NoNode, State, Timeout, sync
 from coordsvc_client.wire import codes, ops
 from tests.unit.fakeserver import STAT
 
@@ -75,6 +78,55 @@ def test_a_watch_is_an_iterator_that_blocks(server):
         event = next(events)
         assert (event.kind, event.data, event.revision) == ("changed", b"new", 9)
         events.close()
+
+
+def hand_overs(client):
+    """Count how often the client's thread is woken."""
+    loop = client.aio.loop
+    return patch.object(loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe)
+
+
+def waiting_events(server, client, count):
+    """Return a watch for which events of the revisions from 10 on wait."""
+    server.answers[ops.WATCH] = (codes.OK, 7)
+    server.events = [[ops.EVENT, None, ops.CHANGED, "/a", 10 + n, STAT, b""] for n in range(count)]
+    return client.watch("/a")
+
+
+def test_events_that_wait_are_fetched_together(server):
+    count = 2 * sync.EVENTS_AT_ONCE_MAX + 1
+    with sync.connect(server.endpoint) as c:
+        events = waiting_events(server, c, count)
+        with hand_overs(c) as woken:
+            revisions = [event.revision for event in islice(events, count)]
+        assert revisions == list(range(10, 10 + count))
+        assert woken.call_count == 3
+
+
+def test_the_nodes_of_a_page_are_fetched_together(server):
+    names = [f"n{number:03}" for number in range(500)]
+    server.answers[ops.CHILDREN] = (codes.OK, [[[name, b"", STAT] for name in names], 0])
+    with sync.connect(server.endpoint) as c, hand_overs(c) as woken:
+        assert [node.name for node in c.nodes("/")] == names
+        assert woken.call_count == 3, "for the page, for the end, and to close"
+
+
+def test_a_watch_ends_with_its_client_although_events_were_fetched(server):
+    with sync.connect(server.endpoint) as c:
+        events = waiting_events(server, c, 3)
+        next(events)
+    with pytest.raises(Closed):
+        next(events)
+
+
+def test_a_watch_that_is_closed_among_fetched_events_is_taken_down(server):
+    server.answers[ops.STAT] = (codes.NO_NODE, None)
+    with sync.connect(server.endpoint) as c:
+        events = waiting_events(server, c, 3)
+        next(events)
+        events.close()
+        assert c.exists("/") is None
+        assert len(server.asked(ops.UNWATCH)) == 1
 
 
 def test_connecting_in_vain_ends_the_thread():
