@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
@@ -62,17 +62,12 @@ class WatchStream:
             finally:
                 inbox.waiting.remove(arrived)
 
-    async def batches(self, most: int) -> AsyncIterator[list[Event]]:
-        """Yield each next event with those that wait behind it, at `most` so many in all.
+    def batches(self, most: int) -> Batches:
+        """Return this stream as lists of up to `most` events; for the blocking client.
 
-        The stream is closed when this ends.
+        A task under a lock iterates the stream itself, to be cancelled between any two events.
         """
-        waiting = self._inbox.events
-        try:
-            async for first in self:
-                yield [first, *(waiting.popleft() for _ in range(min(len(waiting), most - 1)))]
-        finally:
-            await self.aclose()
+        return Batches(self, self._inbox, most)
 
     async def each(self, listener: Callable[[Event], object]) -> None:
         """Do what `async for event in self: listener(event)` does, without a task's turn for each.
@@ -166,3 +161,29 @@ class WatchStream:
         self._inbox.watch = None
         self._inbox.fault = Closed("the client has been closed")
         self._inbox.wake()
+
+
+class Batches:
+    """Each next event of a stream, with those that wait behind it.
+
+    Not a generator: from Python 3.13 on, one whose closing is given up unwinds in that thread.
+    """
+
+    def __init__(self, stream: WatchStream, inbox: Inbox, most: int) -> None:
+        self._stream = stream
+        self._waiting = inbox.events
+        self._most = most
+
+    def __aiter__(self) -> Batches:
+        """Return the iterator itself."""
+        return self
+
+    async def __anext__(self) -> list[Event]:
+        """Return at least one event. What lets the first pass holds for all: nothing is awaited."""
+        first = await anext(self._stream)
+        more = min(len(self._waiting), self._most - 1)
+        return [first, *(self._waiting.popleft() for _ in range(more))]
+
+    async def aclose(self) -> None:
+        """End the watch."""
+        await self._stream.aclose()

@@ -16,7 +16,7 @@ Dial: TypeAlias = Callable[
 READ_BYTES: Final = 120 * 1024
 """What Python's own event loop asks for at each read, in place of 256 KiB. From 128 KiB on glibc
 maps a block afresh, shrinks and unmaps it: three system calls and two page faults for any answer
-(mallopt(3)). uvloop keeps a buffer, and TLS frees a block by which glibc raises that bound."""
+(mallopt(3)). With uvloop, or over TLS, that does not happen."""
 
 
 def over_tcp(tls: ssl.SSLContext | None = None) -> Dial:
