@@ -20,7 +20,7 @@ from unittest.mock import patch
 
 from coordsvc.base.compiled import is_compiled
 from tests.bench.figures import Measure, print_table
-from tests.bench.generator import ROOT, LoadGenerator
+from tests.bench.generator import EVENT_LOOPS, ROOT, LoadGenerator
 from tests.bench.nodes import Nodes
 from tests.bench.pairs import Ratio, in_turns
 from tests.bench.workloads import TITLES, Loop, fill_keys, run_loop
@@ -85,7 +85,7 @@ def require_alike(tree: Path) -> None:
 
 
 @contextmanager
-def running(tree: Path, folder: Path, event_loop: str) -> Iterator[Build]:
+def running(tree: Path, folder: Path, event_loop: str = EVENT_LOOPS[0]) -> Iterator[Build]:
     """Run the nodes and the load generator of `tree`, with their data in `folder`."""
     with ExitStack() as processes:
         with _importing_from(tree):

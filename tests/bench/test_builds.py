@@ -77,7 +77,7 @@ def test_nodes_and_load_generator_run_the_code_of_their_tree(other: Path, tmp_pa
         pytest.skip("temporary files are not on a disk")
     (other / "sitecustomize.py").write_text("import os; os.mkdir(f'{__file__}.{os.getpid()}')")
     ours = os.environ.get("PYTHONPATH")
-    with builds.running(other, tmp_path / "data", "uvloop") as build:
+    with builds.running(other, tmp_path / "data") as build:
         assert os.environ.get("PYTHONPATH") == ours
         assert Path(f"/proc/{build.generator.pid}/cwd").samefile(other)  # looked at before the path
         for pid in (build.generator.pid, *build.nodes.roles().values()):
