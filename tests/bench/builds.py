@@ -10,19 +10,19 @@ import argparse
 import os
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 from unittest.mock import patch
 
 from coordsvc.base.compiled import is_compiled
 from tests.bench.figures import Measure, print_table
 from tests.bench.generator import EVENT_LOOPS, ROOT, LoadGenerator
 from tests.bench.nodes import Nodes
-from tests.bench.pairs import Ratio, in_turns
+from tests.bench.pairs import HEAD, Pairs, cells_of, in_turns
 from tests.bench.workloads import TITLES, Loop, fill_keys, run_loop
 
 CLUSTERS: Final = 3
@@ -36,9 +36,6 @@ CROWD: Final = 1_000
 CROWD_LONGER: Final = 4
 """So many outstanding are answered in waves, of which a round is to hold several."""
 TELLS_IF_COMPILED: Final = "from coordsvc.base.compiled import is_compiled; print(is_compiled())"
-
-Pairs: TypeAlias = list[tuple[Measure, Measure]]
-"""Per round: of the other build, and of this one."""
 
 
 class BuildError(Exception):
@@ -111,19 +108,6 @@ def chosen(options: argparse.Namespace) -> list[Loop]:
     ]
 
 
-def cells_of(pairs: Pairs) -> Sequence[str]:
-    """Return the ratios of this build to the other: of the rate, then of each role's CPU."""
-
-    def cpu_us(found: Measure, role: str) -> float:
-        return sum(spent for name, spent in found.cpu_us.items() if name.startswith(role))
-
-    cells = [*Ratio.of((other.per_s, this.per_s) for other, this in pairs).cells]
-    for role in ("leader", "follower", "client"):
-        costs = [(cpu_us(other, role), cpu_us(this, role)) for other, this in pairs]
-        cells.append(Ratio.of(costs).cells[0] if all(cost for cost, _ in costs) else "")
-    return cells
-
-
 def main(options: argparse.Namespace) -> None:
     """Print, for each loop, how this build does beside the one at `--beside`."""
     tree = options.beside.resolve()
@@ -142,6 +126,5 @@ def main(options: argparse.Namespace) -> None:
                 pairs.extend(in_turns(measure, other, this, rounds=rounds))
         print(f"  clusters: {number} of {CLUSTERS}", flush=True)
     print(f"This build as a ratio to {tree}; medians of {CLUSTERS * rounds} pairs")
-    head = ("per s", "95 % within", "CPU: leader", "followers", "client")
     rows = ([name_of(loop), *cells_of(pairs)] for loop, pairs in found.items())
-    print_table(("outstanding over connections", *head), rows)
+    print_table(("outstanding over connections", *HEAD), rows)

@@ -15,6 +15,7 @@ from coordsvc_client.wire import codes, ops
 ROOT = "/bench"
 STRIDE = 7919
 """Flows start so many keys apart; it has no factor in common with the number of keys."""
+STAT_VERSION = 5
 
 Json = dict[str, object]
 
@@ -22,6 +23,11 @@ Json = dict[str, object]
 def key(number: int) -> str:
     """Return the path of a key."""
     return f"{ROOT}/key{number:06d}"
+
+
+def ruled(number: int) -> str:
+    """Return the path of a node with access rules, of which each flow has one."""
+    return f"{ROOT}/ruled{number}"
 
 
 class Run:
@@ -103,6 +109,71 @@ class WriteFlow(Flow):
         self.client.submit(ops.SET, (self.next_path(), self.run.value, -1, ()), self.finish)
 
 
+class VersionedFlow(Flow):
+    """Sets a key of its own, if that has the version which it left."""
+
+    version = -1
+
+    def ask(self) -> None:
+        run = self.run
+        args = (run.paths[self.number], run.value, self.version, ())
+        self.client.submit(ops.SET, args, self.written)
+
+    def written(self, code: int, revision: int, value: object) -> None:
+        if not code:
+            self.version = cast("list[int]", value)[STAT_VERSION]
+        self.finish(code, revision, value)
+
+
+class GuardedFlow(Flow):
+    """Holds a lock from its first operation to its last, and sets keys under its token."""
+
+    def __init__(self, run: Run, client: TreeClient, number: int) -> None:
+        super().__init__(run, client, number)
+        self.path = f"{ROOT}/lock{number}"
+        self.claim = 0
+        self.token = 0
+
+    @property
+    def owes(self) -> bool:
+        return self.claim != 0
+
+    def ask(self) -> None:
+        if not self.claim:
+            self.client.submit(ops.ACQUIRE, (self.path, False, False, 0, ""), self.acquired)
+        elif self.run.going:
+            args = (self.next_path(), self.run.value, -1, ((self.path, self.token),))
+            self.client.submit(ops.SET, args, self.finish)
+        else:
+            claim, self.claim = self.claim, 0
+            self.client.submit(ops.RELEASE, (self.path, claim), self.finish)
+
+    def acquired(self, code: int, revision: int, value: object) -> None:
+        if not code:
+            self.claim, self.token = cast("list[int]", value)[1:3]
+        self.finish(code, revision, value)
+
+
+class RuledFlow(Flow):
+    """Sets a node that only its user may write."""
+
+    def __init__(self, run: Run, client: TreeClient, number: int) -> None:
+        super().__init__(run, client, number)
+        self.path = ruled(number)
+
+    def ask(self) -> None:
+        self.client.submit(ops.SET, (self.path, self.run.value, -1, ()), self.finish)
+
+
+class TransactionFlow(Flow):
+    """Sets a key on the condition that it exists."""
+
+    def ask(self) -> None:
+        path = self.next_path()
+        then = ((ops.SET, path, self.run.value, -1, ()),)
+        self.client.submit(ops.TXN, (((ops.CHECK_EXISTS, path, True),), then, ()), self.finish)
+
+
 class ChurnFlow(Flow):
     """Creates a node and deletes it; each is an operation."""
 
@@ -120,6 +191,29 @@ class ChurnFlow(Flow):
             self.client.submit(ops.CREATE, args, self.finish)
         else:
             self.client.submit(ops.DELETE, (path, -1, False, ()), self.finish)
+
+
+class SequenceFlow(Flow):
+    """Creates an ephemeral node with a number and deletes it, as ZooKeeper's recipes do."""
+
+    made = ""
+
+    @property
+    def owes(self) -> bool:
+        return bool(self.made)
+
+    def ask(self) -> None:
+        if self.made:
+            path, self.made = self.made, ""
+            self.client.submit(ops.DELETE, (path, -1, False, ()), self.finish)
+        else:
+            args = (f"{ROOT}/turn-", self.run.value, ops.EPHEMERAL, True, False, 0, ())
+            self.client.submit(ops.CREATE, args, self.created)
+
+    def created(self, code: int, revision: int, value: object) -> None:
+        if not code:
+            self.made = str(cast("list[object]", value)[0])
+        self.finish(code, revision, value)
 
 
 class LinearizableReadFlow(Flow):
@@ -161,4 +255,9 @@ FLOWS: dict[str, type[Flow]] = {
     "read": LinearizableReadFlow,
     "local": LocalReadFlow,
     "lock": LockFlow,
+    "versioned": VersionedFlow,
+    "guarded": GuardedFlow,
+    "ruled": RuledFlow,
+    "transaction": TransactionFlow,
+    "sequence": SequenceFlow,
 }

@@ -5,12 +5,19 @@ A shared machine changes its speed from second to second, so rounds are short an
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from statistics import median
-from typing import NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeAlias, TypeVar
+
+from tests.bench.figures import Measure
 
 Side = TypeVar("Side")
 Found = TypeVar("Found")
+Pairs: TypeAlias = list[tuple[Measure, Measure]]
+"""Per round of a closed loop: what is compared with, and what is compared."""
+
+HEAD: Final = ("per s", "95 % within", "CPU: leader", "followers", "client")
+"""What a table has above `cells_of`."""
 
 
 def in_turns(
@@ -43,3 +50,16 @@ class Ratio(NamedTuple):
     def cells(self) -> tuple[str, str]:
         """Return it as tables have it, under `ratio` and `95 % within`."""
         return f"{self.median:.2f}", f"{self.low:.2f} to {self.high:.2f}"
+
+
+def cells_of(pairs: Pairs) -> Sequence[str]:
+    """Return the ratios of the second to the first: of the rate, then of each role's CPU."""
+
+    def cpu_us(found: Measure, role: str) -> float:
+        return sum(spent for name, spent in found.cpu_us.items() if name.startswith(role))
+
+    cells = [*Ratio.of((other.per_s, this.per_s) for other, this in pairs).cells]
+    for role in ("leader", "follower", "client"):
+        costs = [(cpu_us(other, role), cpu_us(this, role)) for other, this in pairs]
+        cells.append(Ratio.of(costs).cells[0] if all(cost for cost, _ in costs) else "")
+    return cells

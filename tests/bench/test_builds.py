@@ -12,6 +12,7 @@ from tests.bench import builds, proc
 from tests.bench.command import parser
 from tests.bench.figures import Measure
 from tests.bench.generator import ROOT
+from tests.bench.pairs import cells_of
 from tests.bench.workloads import Loop
 
 
@@ -31,7 +32,7 @@ def test_ratios_are_of_this_build_to_the_other_and_of_neighbours() -> None:
         after = {"leader": 5.0, "follower 1": 2.0, "follower 2": 1.0, "client": 1.0}
         return Measure(speed, 0, 0, before), Measure(2 * speed, 0, 0, after)
 
-    cells = builds.cells_of([pair(100), pair(900), pair(300)])
+    cells = cells_of([pair(100), pair(900), pair(300)])
     assert cells == ["2.00", "2.00 to 2.00", "0.50", "0.75", ""]
 
 

@@ -308,7 +308,7 @@ async def test_every_durable_operation_counted_is_in_the_log(
                 found = await generator.loop(job | {"workload": workload})
                 await witness.get("/")
                 total = cast("int", found["total"])
-                entries = total * workloads.REQUESTS_PER_OPERATION.get(workload, 0)
+                entries = total * workloads.REQUESTS_PER_OPERATION.get(workload, 1)
                 assert total > 0
                 assert not found["errors"]
                 assert entries <= witness.revision - before <= entries + 10, "some are sessions'"

@@ -15,8 +15,8 @@ VALUE_BYTES = 100
 TREE_BYTES_MAX = 10_000_000
 """Large values go to fewer keys: it is not snapshots of them that are to be measured."""
 WARM_S = 0.25
-REQUESTS_PER_OPERATION = {"write": 1, "churn": 1, "lock": 2}
-"""How many durable requests an operation has; those not named are reads."""
+REQUESTS_PER_OPERATION = {"read": 0, "local": 0, "lock": 2}
+"""How many durable requests an operation has; those not named have one."""
 
 KEY = "/bench/key{number:06d}"
 TITLES = {
@@ -41,6 +41,8 @@ class Loop:
     value_bytes: int = VALUE_BYTES
     scattered: tuple[str, int] | None = None
     """Template and count of a `fill`: its nodes are asked for at random, in place of the keys."""
+    user: str = ""
+    """As whom the clients connect, `name:password`; empty for nobody."""
 
     @property
     def title(self) -> str:
@@ -134,10 +136,10 @@ def run_loop(
     if loop.scattered is not None:
         template, count = loop.scattered
         tree = {"template": template, "first": 0, "last": count, "fan": KEYS}
-    before = nodes.syncs()
+    before, door = nodes.syncs(), nodes.door(loop.door)
     answer = generator.run(
         "loop",
-        addresses=[nodes.door(loop.door)],
+        addresses=[f"{loop.user}@{door}" if loop.user else door],
         workload=loop.workload,
         outstanding=loop.outstanding,
         connections=loop.connections,
@@ -149,7 +151,7 @@ def run_loop(
         pids=nodes.roles(),
         **tree,
     )
-    requests = REQUESTS_PER_OPERATION.get(loop.workload, 0)
+    requests = REQUESTS_PER_OPERATION.get(loop.workload, 1)
     if requests:
         require_synced(
             before,
