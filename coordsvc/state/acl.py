@@ -192,11 +192,12 @@ def _read_entry(value: object) -> Entry:
 
 
 def _read_identity(value: object) -> Identity:
-    match value:
-        case [str(scheme), str(name)]:
+    # Twice for each write of a user, on every replica: a `match` takes five times as long.
+    if type(value) is list and len(value) == 2:
+        scheme, name = value
+        if type(scheme) is str and type(name) is str:
             return scheme, name
-        case _:
-            raise MalformedCommand(codes.MALFORMED, "an identity is [scheme, id]")
+    raise MalformedCommand(codes.MALFORMED, "an identity is [scheme, id]")
 
 
 def _is_valid(scheme: str, name: str) -> bool:

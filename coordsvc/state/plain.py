@@ -19,18 +19,33 @@ ANY_VERSION: Final = -1
 NOTE_LENGTH_MAX: Final = limits.NOTE_BYTES_MAX // 4
 """Characters that certainly are no more bytes than a note may have."""
 
-Create: TypeAlias = tuple[str, bytes, int]
-"""Path, data, kind."""
-Write: TypeAlias = tuple[str, bytes]
-"""Path, data."""
+Guards: TypeAlias = list[object]
+"""As they came: none, or one that `read_guard` takes."""
+Create: TypeAlias = tuple[str, bytes, int, bool, Guards]
+"""Path, data, kind, whether sequential, guards."""
+Write: TypeAlias = tuple[str, bytes, int, Guards]
+"""Path, data, version, guards."""
+Delete: TypeAlias = tuple[str, int, Guards]
+"""Path, version, guards."""
 Acquire: TypeAlias = tuple[str, bool, int, str]
 """Path, whether shared, delay_ms, note."""
 Release: TypeAlias = tuple[str, int]
 """Path, claim."""
 
 
+def read_guard(guards: Guards) -> tuple[str, int] | None:
+    """Read the path and the token of guards that are just one."""
+    guard = guards[0]
+    if len(guards) != 1 or type(guard) is not list or len(guard) != 2:
+        return None
+    path, token = guard
+    if type(path) is str and type(token) is int and not token >> NUMBER_BITS:
+        return path, token
+    return None
+
+
 def read_create(request: list[object]) -> Create | None:
-    """Read a CREATE of a lasting or ephemeral node by its own name, without guards."""
+    """Read a CREATE of a lasting or ephemeral node."""
     if len(request) != 10:
         return None
     _, _, _, path, data, kind, sequential, parents, ttl_ms, guards = request
@@ -40,49 +55,51 @@ def read_create(request: list[object]) -> Create | None:
         and len(data) <= limits.DATA_BYTES_MAX
         and type(kind) is int
         and ops.PERSISTENT <= kind <= ops.EPHEMERAL
-        and sequential is False
+        and type(sequential) is bool
         and type(parents) is bool
         and type(ttl_ms) is int
         and ttl_ms == 0
         and type(guards) is list
-        and not guards
+        and (not guards or read_guard(guards) is not None)
     ):
-        return path, data, kind
+        return path, data, kind, sequential, guards
     return None
 
 
 def read_write(request: list[object]) -> Write | None:
-    """Read a PUT or SET of bytes, of any version, without guards."""
+    """Read a PUT or SET of bytes."""
     if len(request) != 7:
         return None
-    op, _, _, path, data, option, guards = request
+    op, _, _, path, data, version, guards = request
+    if op == ops.PUT:  # it has a flag in that place
+        version = ANY_VERSION if type(version) is bool else None
     if (
         type(path) is str
         and type(data) is bytes
         and len(data) <= limits.DATA_BYTES_MAX
-        and type(option) is (int if op == ops.SET else bool)
-        and (option == ANY_VERSION or op == ops.PUT)
+        and type(version) is int
+        and (version == ANY_VERSION or not version >> NUMBER_BITS)
         and type(guards) is list
-        and not guards
+        and (not guards or read_guard(guards) is not None)
     ):
-        return path, data
+        return path, data, version, guards
     return None
 
 
-def read_delete(request: list[object]) -> str | None:
-    """Read the path of a DELETE of any version, without guards."""
+def read_delete(request: list[object]) -> Delete | None:
+    """Read a DELETE."""
     if len(request) != 7:
         return None
     _, _, _, path, version, recursive, guards = request
     if (
         type(path) is str
         and type(version) is int
-        and version == ANY_VERSION
+        and (version == ANY_VERSION or not version >> NUMBER_BITS)
         and type(recursive) is bool
         and type(guards) is list
-        and not guards
+        and (not guards or read_guard(guards) is not None)
     ):
-        return path
+        return path, version, guards
     return None
 
 

@@ -1,9 +1,10 @@
 """The short ways of the commonest commands, where nothing special is the matter.
 
 CREATE, PUT, SET and DELETE of a node that nobody else has an eye on, and ACQUIRE and RELEASE of a
-lock that nobody else wants. Each does in one function what the general way does object by
-object, for half of its instructions, on every replica; so conditions are asked and objects filled
-in here that others own. `test_quick.py` holds the two ways against each other.
+lock that nobody else wants; also with a version, under a guard, or AS somebody. Each does in one
+function what the general way does object by object, for half of its instructions, on every
+replica; so conditions are asked and objects filled in here that others own. `test_quick.py` holds
+the two ways against each other.
 """
 
 from __future__ import annotations
@@ -14,10 +15,13 @@ from typing import Final, TypeAlias
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, Serial
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import plain, quota
+from coordsvc.state import acl, plain, quota, versions
+from coordsvc.state.acl import Who
+from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.digest import Digest
 from coordsvc.state.events import Event
 from coordsvc.state.expiry import Expiry
+from coordsvc.state.foreign import sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import Claim, Lock, LockTable
 from coordsvc.state.results import Applied
@@ -29,6 +33,8 @@ ShortWay: TypeAlias = Callable[
     ["ShortWays", Session, Serial, list[object], Index, Millis], Applied | None
 ]
 
+_ANYBODY: Final[Who] = ()
+"""The sender, where a request names none: what is allowed to this one is allowed to all."""
 _LASTING: Final = ops.EPHEMERAL
 """Nodes of a kind up to this one do not go by themselves, so the expiry knows nothing of them."""
 _STAYING: Final = PROTECTED | {paths.ROOT}
@@ -41,10 +47,10 @@ class ShortWays:
     is there, has been answered before, and did not send this command before, and that no snapshot
     has to see first what changes (all its sweeps begin and end together). A way returns None, and
     has changed nothing, if the general one must be taken: the request is not plain, it fails, or
-    there is something rare to look at: an ACL, a quota, another who waits.
+    there is something rare to look at: a quota, another who waits, a rule for an address.
     """
 
-    __slots__ = ("_expiry", "_history", "_locks", "_sessions", "_tree", "by_op", "digest")
+    __slots__ = ("_expiry", "_history", "_locks", "_sessions", "_tree", "_who", "by_op", "digest")
 
     def __init__(
         self,
@@ -61,6 +67,7 @@ class ShortWays:
         self._locks = locks
         self._expiry = expiry
         self._history = history
+        self._who = _ANYBODY
         self.digest = digest
         """Of the version of the state that runs."""
         self.by_op: Final[dict[object, ShortWay]] = {
@@ -70,7 +77,30 @@ class ShortWays:
             ops.DELETE: ShortWays._delete,
             ops.ACQUIRE: ShortWays._acquire,
             ops.RELEASE: ShortWays._release,
+            ops.AS: ShortWays._as,
         }
+
+    def _as(
+        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+    ) -> Applied | None:
+        if self._tree.version < versions.AS_ANYTHING:
+            return None
+        try:
+            who, request = sender_of(request)
+        except MalformedCommand:
+            return None
+        way = self.by_op.get(request[0])
+        if way is None:
+            return None
+        self._who = who
+        try:
+            return way(self, session, serial, request, index, time_ms)
+        finally:
+            self._who = _ANYBODY
+
+    def _holds(self, guards: plain.Guards) -> bool:
+        guard = plain.read_guard(guards)
+        return guard is not None and self._locks.is_valid(guard[0], guard[1])
 
     def _create(
         self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
@@ -78,14 +108,18 @@ class ShortWays:
         read = plain.read_create(request)
         if read is None:
             return None
-        path, data, kind = read
+        path, data, kind, sequential, guards = read
         nodes = self._tree.nodes
         parent_path = path[: path.rfind("/")] or paths.ROOT
         parent = nodes.get(parent_path)
+        if parent is None:
+            return None
+        if sequential:
+            path = f"{path}{parent.creates:010d}"
         quotas = nodes.get(quota.QUOTA)
         if (
-            parent is None
-            or parent.acl is not None
+            (parent.acl is not None and not parent.acl.allows(self._who, acl.CREATE))
+            or (guards and not self._holds(guards))
             or parent.owner
             or nodes.count >= limits.NODES_MAX
             or (quotas is not None and (quotas.children or parent is quotas))
@@ -122,13 +156,22 @@ class ShortWays:
         read = plain.read_write(request)
         if read is None:
             return None
-        path, data = read
+        path, data, version, guards = read
         nodes = self._tree.nodes
         node = nodes.get(path)
+        if node is None:
+            if request[0] == ops.SET:
+                return None
+            create = [ops.CREATE, 0, 0, path, data, ops.PERSISTENT, False, False, 0, guards]
+            applied = self._create(session, serial, create, index, time_ms)
+            if applied is not None:
+                applied.value = (True, applied.events[0].stat)
+            return applied
         quotas = nodes.get(quota.QUOTA)
         if (
-            node is None
-            or node.acl is not None
+            (node.acl is not None and not node.acl.allows(self._who, acl.WRITE))
+            or (version >= 0 and version != node.version)
+            or (guards and not self._holds(guards))
             or node.kind == ops.TTL
             or (quotas is not None and quotas.children)
         ):
@@ -138,7 +181,7 @@ class ShortWays:
         node.mzxid = index
         node.mtime = time_ms
         stat = node.stat()
-        event = Event(ops.CHANGED, path, index, stat, data)
+        event = Event(ops.CHANGED, path, index, stat, data, node.acl)
         self._history.append(event)
         self.digest.take_change(index, time_ms, event)
         value = stat if request[0] == ops.SET else (False, stat)
@@ -147,16 +190,18 @@ class ShortWays:
     def _delete(
         self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
     ) -> Applied | None:
-        path = plain.read_delete(request)
-        if path is None:
+        read = plain.read_delete(request)
+        if read is None:
             return None
+        path, version, guards = read
         nodes = self._tree.nodes
         node = nodes.get(path)
         quotas = nodes.get(quota.QUOTA)
         locks = self._locks.by_path
         if (
             node is None
-            or node.acl is not None
+            or (version >= 0 and version != node.version)
+            or (guards and not self._holds(guards))
             or node.children
             or path in _STAYING
             or path in locks
@@ -166,9 +211,10 @@ class ShortWays:
         parent = nodes.get(path[: path.rfind("/")] or paths.ROOT)
         assert parent is not None, "every node but the root has one"
         children = parent.children
-        if parent.acl is not None or children is None:
+        assert children is not None, "a parent knows its children"
+        if parent.acl is not None and not parent.acl.allows(self._who, acl.DELETE):
             return None
-        event = Event(ops.DELETED, path, index, node.stat(), node.data)
+        event = Event(ops.DELETED, path, index, node.stat(), node.data, node.acl)
         if nodes.shards:
             del nodes[path]
         else:
@@ -198,7 +244,7 @@ class ShortWays:
         claims = session.claimed
         if (
             node is None
-            or node.acl is not None
+            or (node.acl is not None and not node.acl.allows(self._who, acl.WRITE))
             or path in locks
             or (claims is not None and len(claims) >= limits.CLAIMS_PER_SESSION_MAX)
         ):

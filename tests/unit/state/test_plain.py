@@ -17,7 +17,15 @@ PLAIN = [
     [ops.DELETE, 5, 3, "/a", -1, True, []],
     [ops.ACQUIRE, 5, 3, "/a", True, False, 9, "note"],
     [ops.RELEASE, 5, 3, "/a", 7],
+    [ops.CREATE, 5, 3, "/a", b"x", ops.PERSISTENT, True, False, 0, [["/l", 7]]],
+    [ops.SET, 5, 3, "/a", b"x", 0, [["/l", 7]]],
+    [ops.DELETE, 5, 3, "/a", 2**63 - 1, False, [["/l", 7]]],
 ]
+NO_PLAIN_VERSIONS = [-2, 2**63, True, None]
+NO_PLAIN_GUARDS = [
+    None, ["ab"], [["/l"]], [["/l", 1, 1]], [[b"/l", 1]], [["/l", True]], [["/l", -1]],
+    [["/l", 2**63]], [["/l", 1], ["/m", 1]],
+]  # fmt: skip
 
 
 def is_plain(request):
@@ -39,13 +47,14 @@ def test_what_is_plain_may_enter_the_log(request_):
         [ops.SET, 1, 1, b"/a", b"x", -1, []],
         [ops.SET, 1, 1, "/a", "x", -1, []],
         [ops.SET, 1, 1, "/a", b"x", -1.0, []],
-        [ops.SET, 1, 1, "/a", b"x", 0, []],
-        [ops.SET, 1, 1, "/a", b"x", -1, [["/a", 1]]],
+        *([ops.SET, 1, 1, "/a", b"x", version, []] for version in NO_PLAIN_VERSIONS),
+        *([ops.DELETE, 1, 1, "/a", version, False, []] for version in NO_PLAIN_VERSIONS),
+        *([*request[:-1], guards] for request in PLAIN[:4] for guards in NO_PLAIN_GUARDS),
         [ops.SET, 1, 1, "/a", bytes(limits.DATA_BYTES_MAX + 1), -1, []],
         [ops.PUT, 1, 1, "/a", None, True, []],
         [ops.PUT, 1, 1, "/a", b"x", 1, []],
         [ops.CREATE, 1, 1, "/a", b"x", ops.CONTAINER, False, True, 0, []],
-        [ops.CREATE, 1, 1, "/a", b"x", ops.PERSISTENT, True, True, 0, []],
+        [ops.CREATE, 1, 1, "/a", b"x", ops.PERSISTENT, 1, True, 0, []],
         [ops.CREATE, 1, 1, "/a", b"x", ops.PERSISTENT, False, True, 1, []],
         [ops.CREATE, 1, 1, "/a", b"x", False, False, True, 0, []],
         [ops.DELETE, 1, 1, "/a", -1, 0, []],

@@ -79,6 +79,10 @@ RARE = [
     (ops.TXN, [], [
         [ops.CREATE, "/box/c", b"", 0, False, False, 0, []], [ops.DELETE, "/box/c", -1, False, []],
     ], []),
+    *((ops.CREATE, path, b"", 0, True, False, 0, []) for path in ("/a/", "/", "", "x", "/a/\0")),
+    *((ops.PUT, path, b"", True, []) for path in ("/a/..", "/a/", "x", "/zookeeper/quota/y")),
+    (ops.SET, "/a", b"", -2, []),
+    (ops.DELETE, "/a/b", -2, False, []),
     (True, "/a"),
     ([], "/a"),
 ]  # fmt: skip
@@ -92,11 +96,42 @@ LOCKING = [
 LIVING = [step for step in COMMON if step[0] not in {ops.ACQUIRE, ops.RELEASE}]
 """Claims alone, and nodes alone: among everything, what depends on both comes too seldom."""
 
+USER = [["ip", "10.0.0.1"], ["digest", "a:b"]]
+STRANGER = [["digest", "c:d"]]
+NEWEST_CLAIM = object()
+"""For guards: that of the sender's latest claim, which may hold, wait, or have another token."""
+
+
+def writes_of(path, guards):
+    return [
+        (ops.CREATE, path, b"x", 0, False, False, 0, guards),
+        (ops.CREATE, path, b"x", 1, True, False, 0, guards),
+        (ops.PUT, path, b"z", False, guards),
+        *((ops.SET, path, b"y", version, guards) for version in (-1, 0, 1)),
+        *((ops.DELETE, path, version, False, guards) for version in (-1, 0, 1)),
+    ]
+
+
+GUARDING = [
+    *(step for guards in ([], NEWEST_CLAIM, [["/a", 1]]) for step in writes_of("/a/b", guards)),
+    *((ops.ACQUIRE, "/a", shared, True, 0, "") for shared in (False, True, True, True)),
+    *((ops.RELEASE, None, which) for which in range(4)),
+]
+ASKING = [*writes_of("/a/b", []), (ops.ACQUIRE, "/a/b", False, False, 0, "")]
+RULING = [
+    *ASKING,
+    *((ops.AS, who, step) for who in (USER, STRANGER) for step in ASKING),
+    *((ops.AS, USER, (ops.SET_ACL, path, [[16 | perms, *USER[1]], [anyone, "world", "anyone"]], -1))
+      for path in ("/a", "/a/b") for perms, anyone in ((2, 1), (4, 1), (8, 1), (0, 2), (0, 12))),
+    (ops.RELEASE, None, 0),
+]  # fmt: skip
+
 
 @st.composite
 def lives(draw):
     """Who, what, and how many serials back: a command may be a copy."""
-    usual = draw(st.sampled_from([[*COMMON, *COMMON, *RARE], [*COMMON, *RARE], LOCKING, LIVING]))
+    mixed = [[*COMMON, *COMMON, *RARE], [*COMMON, *RARE], [*GUARDING, *RULING, *RARE]]
+    usual = draw(st.sampled_from([*mixed, LOCKING, LIVING, GUARDING, RULING]))
     steps = st.tuples(
         st.sampled_from([1, 1, 1, 2]),
         st.sampled_from(usual),
@@ -135,6 +170,9 @@ def entry(index, session, request, back=0, claims=None):
         mine = sorted((claims or {}).items())
         claim, path = mine[arguments[1] % len(mine)] if mine else (index - 1, "/a")
         arguments = [path, claim]
+    if arguments and arguments[-1] is NEWEST_CLAIM:
+        claim, path = max((claims or {index: "/a"}).items())
+        arguments[-1] = [[path, claim]]
     return msgpack.packb([session, [op, serial, max(1, serial - 2), *arguments]])
 
 
@@ -169,12 +207,12 @@ def life(steps, *, short, version=versions.NEWEST, capture_at=0, restore_at=0):
     return seen, chunks, chunks_of(machine.capture()), machine.history.events
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=400, deadline=None)
 @given(
     lives(),
     st.sampled_from([0, 0, 0, 15, 30, 45]),
     st.integers(FIRST, 80),
-    st.sampled_from([1, 2, 3, 3, 3]),
+    st.sampled_from([1, 2, 3, 4, versions.AS_ANYTHING, *[versions.NEWEST] * 4]),
 )
 def test_the_short_ways_lead_to_the_same_place(steps, capture_at, restore_at, version):
     steps = [*BEGINNING, *steps]
@@ -211,6 +249,16 @@ STATS = (1, (ops.CREATE, QUOTA + "stats", b"", 0, False, True, 0, []), 0)
             (1, (ops.ACQUIRE, "/a", False, True, 0, ""), 0),
             (1, (ops.DELETE, "/a", -1, False, []), 0),
         ],
+        [
+            *BEGINNING,
+            *[(1, (ops.SET, "/a", b"", 0, []), 0)] * 2,
+            (1, (ops.DELETE, "/a", 0, False, []), 0),
+        ],
+        [
+            *BEGINNING,
+            (1, (ops.DELETE, "/box", -1, False, []), 0),  # its number is not given again
+            (1, (ops.CREATE, "/", b"", 0, True, False, 0, []), 0),
+        ],
         [*BEGINNING, (1, (float(ops.SET), "/a", b"", -1, []), 0)],
         [
             *BEGINNING,
@@ -222,6 +270,57 @@ STATS = (1, (ops.CREATE, QUOTA + "stats", b"", 0, False, True, 0, []), 0)
 @pytest.mark.parametrize("version", sorted(versions.HISTORY))
 def test_what_lives_meet_too_seldom(steps, version):
     assert life(steps, short=True, version=version) == life(steps, short=False, version=version)
+
+
+@pytest.mark.parametrize("version", [1, versions.AS_ANYTHING - 1, versions.AS_ANYTHING])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        (USER, (ops.PUT, "/a", b"", False, [])),
+        (USER, (ops.ACQUIRE, "/a", False, True, 0, "")),
+        (USER, (ops.AS, USER, (ops.PUT, "/a", b"", False, []))),
+        (USER, (ops.TICK,)),
+        (USER, ()),
+        (USER,),
+        ([["digest", 1]], (ops.PUT, "/a", b"", False, [])),
+    ],
+)
+def test_what_is_asked_as_somebody_may_be_unknown_or_malformed(arguments, version):
+    steps = [*BEGINNING, (1, (ops.AS, *arguments), 0)]
+    assert life(steps, short=True, version=version) == life(steps, short=False, version=version)
+
+
+@pytest.mark.parametrize("perms", [1, 2, 4, 8, 13, 11, 7])
+@pytest.mark.parametrize("step", ASKING)
+def test_each_permission_is_that_of_its_sender_alone(step, perms):
+    rules = [[perms, *USER[1]]]
+    steps = [
+        (1, request, 0)
+        for request in (
+            *((ops.CREATE, path, b"", 0, False, False, 0, []) for path in ("/a", "/a/b", "/open")),
+            *((ops.SET_ACL, path, rules, -1) for path in ("/a/b", "/a")),
+            (ops.AS, USER, (ops.SET, "/open", b"", -1, [])),
+            step,
+            (ops.AS, STRANGER, step),
+            (ops.AS, USER, step),
+        )
+    ]
+    assert life(steps, short=True) == life(steps, short=False)
+
+
+@pytest.mark.parametrize("guarded", writes_of("/a/b", [["/a", FIRST + 4]]))
+@pytest.mark.parametrize("exists", [False, True])
+@pytest.mark.parametrize("end", [(ops.RELEASE, None, 0), (ops.BREAK, "/a", ""), (ops.TICK,)])
+def test_a_guard_holds_just_as_long_as_its_lock(guarded, exists, end):
+    requests = [
+        (ops.ACQUIRE, "/a", False, True, 0, ""),
+        (ops.PUT, "/a/b" if exists else "/a/c", b"", False, []),
+        end,  # a session's TICK is refused
+        (ops.ACQUIRE, "/a", False, True, 0, ""),
+        guarded,
+    ]
+    steps = [*BEGINNING, *((1, request, 0) for request in requests)]
+    assert life(steps, short=True) == life(steps, short=False)
 
 
 CYCLE = [
@@ -245,6 +344,27 @@ def test_the_short_ways_are_taken(monkeypatch, version):
         assert (applied.code, applied.revision) == (codes.OK, index)
     assert not machine.locks.by_path
     assert "/n" not in machine.tree.nodes
+
+
+GUARD = [["/lock", FIRST]]
+PARTICULAR = [
+    (ops.ACQUIRE, "/lock", False, True, 0, ""),
+    (ops.CREATE, "/lock/n", b"1", 1, True, False, 0, GUARD),
+    (ops.DELETE, "/lock/n0000000000", 0, False, GUARD),
+    (ops.PUT, "/lock/new", b"2", False, GUARD),
+    (ops.SET, "/lock", b"3", 0, GUARD),
+]
+
+
+@pytest.mark.parametrize("who", [None, USER], ids=["open to all", "with rules"])
+def test_they_are_taken_with_versions_guards_and_users_too(monkeypatch, who):
+    machine = opened(version=versions.NEWEST)
+    rules = [[14, *(USER[1] if who else ("world", "anyone"))]]
+    machine.apply(9, 10, entry(9, 1, (ops.CREATE_ACL, "/lock", b"", 0, False, 0, rules)))
+    monkeypatch.setattr(StateMachine, "_perform", None)
+    for index, request in enumerate(PARTICULAR, FIRST):
+        data = entry(index, 1, (ops.AS, who, request) if who else request)
+        assert machine.apply(index, 10, data).code == codes.OK
 
 
 @pytest.mark.parametrize("unsharded_max", [2, 100])
