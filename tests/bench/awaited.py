@@ -45,7 +45,9 @@ class Worker:
             "churn": self._create_or_delete,
             "read": lambda: client.get(self._next_path()),
             "local": lambda: client.get(self._next_path(), consistency="stale"),
-            "lock": self._lock,
+            "lock": lambda: self._lock(self._lock_path),
+            "contended": lambda: self._lock(f"{ROOT}/wanted"),
+            "exists": lambda: client.exists(self._next_path()),
         }
         return operations[workload]
 
@@ -59,6 +61,6 @@ class Worker:
             return self._client.create(self._own_path, self._run.value)
         return self._client.delete(self._own_path)
 
-    async def _lock(self) -> None:
-        async with self._client.lock(self._lock_path):
+    async def _lock(self, path: str) -> None:
+        async with self._client.lock(path):
             pass

@@ -112,7 +112,10 @@ SUBJECTS: dict[str, tuple[Action, str]] = {
     "read": (loops, "linearizable and local reads"),
     "lock": (loops, "lock and unlock, uncontended"),
     "churn": (loops, "create and delete"),
-    "kinds": (kinds.main, "writes with a version, a guard, a user, … beside plain ones"),
+    "kinds": (
+        kinds.main,
+        "versions, guards, users, transactions and more, beside plain requests",
+    ),
     "client": (loops, "what it costs to await calls, beside asking through `submit`"),
     "mixed": (mixed.main, "writes at the leader beside other loads: whether all nodes keep up"),
     "busy": (busy.main, "what a busy leader still gets done: newcomers, events, a snapshot sent"),

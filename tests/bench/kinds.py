@@ -1,8 +1,9 @@
-"""Writes as programs make them, in turns with the plain ones that comparisons are made of."""
+"""Requests as programs make them, in turns with the plain ones that comparisons are made of."""
 
 from __future__ import annotations
 
 import argparse
+from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -22,23 +23,29 @@ USER: Final = "bench:secret"
 
 
 class Kind(NamedTuple):
-    """A workload, and the plain one that it stands beside."""
+    """A closed loop, and the plain one that it stands beside."""
 
     title: str
-    workload: str
-    plain: str = "write"
-    user: str = ""
+    plain: Loop
+    loop: Loop
 
 
+WRITE: Final = Loop("write", OUTSTANDING, 1)
+CHURN: Final = Loop("churn", OUTSTANDING, 1)
+LOCK: Final = Loop("lock", OUTSTANDING, 1)
+READ: Final = Loop("read", OUTSTANDING, 1, awaited=True)
+LONE_LOCK: Final = Loop("lock", 1, 1, awaited=True)
 KINDS: Final = (
-    Kind("write, once more: the noise", "write"),
-    Kind("write of a version", "versioned"),
-    Kind("write under a guard", "guarded"),
-    Kind("write by a user", "write", user=USER),
-    Kind("write by a user, with access rules", "ruled", user=USER),
-    Kind("write in a transaction", "transaction"),
-    Kind("create + delete, in sequence", "sequence", "churn"),
-    Kind("lock + unlock cycle by a user", "lock", "lock", USER),
+    Kind("write, once more: the noise", WRITE, WRITE),
+    Kind("write of a version", WRITE, replace(WRITE, workload="versioned")),
+    Kind("write under a guard", WRITE, replace(WRITE, workload="guarded")),
+    Kind("write by a user", WRITE, replace(WRITE, user=USER)),
+    Kind("write by a user, with access rules", WRITE, replace(WRITE, workload="ruled", user=USER)),
+    Kind("write in a transaction", WRITE, replace(WRITE, workload="transaction")),
+    Kind("create + delete, in sequence", CHURN, replace(CHURN, workload="sequence")),
+    Kind("lock + unlock cycle by a user", LOCK, replace(LOCK, user=USER)),
+    Kind("a lock that 64 want, beside one", LONE_LOCK, Loop("contended", 64, 64, awaited=True)),
+    Kind("exists, beside a read", READ, replace(READ, workload="exists")),
 )
 
 
@@ -60,8 +67,7 @@ def compare(
 
     """
     measure = partial(run_loop, generator, nodes, seconds=seconds, warm_s=WARM_S)
-    loops = Loop(kind.plain, OUTSTANDING, 1), Loop(kind.workload, OUTSTANDING, 1, user=kind.user)
-    pairs = in_turns(measure, *loops, rounds=rounds)
+    pairs = in_turns(measure, kind.plain, kind.loop, rounds=rounds)
     if errors := sum(found.errors for pair in pairs for found in pair):
         raise LoadError(f"{kind.title}: {errors} requests failed")
     return pairs
@@ -77,5 +83,5 @@ def main(options: argparse.Namespace) -> None:
             if options.only in kind.title:
                 pairs = compare(generator, nodes, kind, rounds=rounds, seconds=seconds)
                 rows.append([kind.title, *cells_of(pairs)])
-    print(f"As a ratio to the plain one, {OUTSTANDING} outstanding; medians of {rounds} pairs")
+    print(f"As a ratio to the plain one; medians of {rounds} pairs")
     print_table(("kind", *HEAD), rows)

@@ -1,4 +1,4 @@
-"""Kinds of writes beside plain ones: each does what its title says."""
+"""Kinds of requests beside plain ones: each does what its title says."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from tests.bench import kinds
 from tests.bench.flows import FLOWS, ROOT, Run, key
 from tests.bench.generator import LoadError, LoadGenerator
 from tests.bench.nodes import Nodes
+from tests.bench.workloads import Loop
 
 SET = (ops.SET, key(0), b"v")
 LOCK = f"{ROOT}/lock0"
@@ -61,7 +62,6 @@ def test_every_kind_is_answered_and_a_refused_one_is_not_compared(tmp_path: Path
             kinds.compare(generator, nodes, kind, rounds=1, seconds=0.3)
         with sync.connect(nodes.addresses) as witness:
             assert not [name for name in witness.children(ROOT) if name.startswith("turn-")]
+        stranger = kinds.Kind("a stranger", kinds.WRITE, Loop("ruled", 1, 1))
         with pytest.raises(LoadError, match=r"a stranger: \d+ requests failed"):
-            kinds.compare(
-                generator, nodes, kinds.Kind("a stranger", "ruled"), rounds=1, seconds=0.1
-            )
+            kinds.compare(generator, nodes, stranger, rounds=1, seconds=0.1)

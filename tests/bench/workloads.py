@@ -15,7 +15,7 @@ VALUE_BYTES = 100
 TREE_BYTES_MAX = 10_000_000
 """Large values go to fewer keys: it is not snapshots of them that are to be measured."""
 WARM_S = 0.25
-REQUESTS_PER_OPERATION = {"read": 0, "local": 0, "lock": 2}
+REQUESTS_PER_OPERATION = {"read": 0, "local": 0, "exists": 0, "lock": 2, "contended": 2}
 """How many durable requests an operation has; those not named have one."""
 
 KEY = "/bench/key{number:06d}"
