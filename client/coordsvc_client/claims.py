@@ -183,8 +183,8 @@ class ClaimTable:
                 del self._asking[claim]
 
     def _receive_acquired(self, claim: Claim, code: int, value: object, *, verify: bool) -> None:
-        match value:
-            case [int(state), int(request), int(token), int(position), *_] if code == codes.OK:
+        match value if code == codes.OK else None:  # `int(state)` would take four times as long
+            case [int() as state, int() as request, int() as token, int() as position, *_]:
                 claim.request, claim.position = request, position
             case _:
                 claim.text = value if isinstance(value, str) else ""

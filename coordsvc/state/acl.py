@@ -171,33 +171,12 @@ def read_acl(value: object) -> Acl | None:
     return acl_of(entries)
 
 
-def read_who(value: object) -> Who:
-    """Return the identities in an argument, [[scheme, id], ...].
-
-    Raises:
-        MalformedCommand: they are none.
-
-    """
-    if type(value) is not list or len(value) > IDENTITIES_MAX:
-        raise MalformedCommand(codes.MALFORMED, "identities are an array, and not many")
-    return tuple(map(_read_identity, value))
-
-
 def _read_entry(value: object) -> Entry:
     match value:
         case [int(perms), str(scheme), str(name)] if type(perms) is int:
             return perms, scheme, name
         case _:
             raise MalformedCommand(codes.MALFORMED, "an entry is [permissions, scheme, id]")
-
-
-def _read_identity(value: object) -> Identity:
-    # Twice for each write of a user, on every replica: a `match` takes five times as long.
-    if type(value) is list and len(value) == 2:
-        scheme, name = value
-        if type(scheme) is str and type(name) is str:
-            return scheme, name
-    raise MalformedCommand(codes.MALFORMED, "an identity is [scheme, id]")
 
 
 def _is_valid(scheme: str, name: str) -> bool:

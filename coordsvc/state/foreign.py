@@ -13,7 +13,7 @@ from coordsvc.base import limits
 from coordsvc.base.ids import Millis, SessionId
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import special, transactions, versions
-from coordsvc.state.acl import Acl, Who, read_acl, read_who
+from coordsvc.state.acl import IDENTITIES_MAX, Acl, Identity, Who, read_acl
 from coordsvc.state.arguments import (
     MalformedCommand,
     read_number,
@@ -111,6 +111,26 @@ def sender_of(request: list[object]) -> tuple[Who, list[object]]:
     if type(inner) is not list or not inner or type(inner[0]) is not int or inner[0] == ops.AS:
         raise MalformedCommand(codes.MALFORMED, "an operation is [op, ...]")
     return read_who(who), [inner[0], *request[1:3], *inner[1:]]
+
+
+def read_who(value: object) -> Who:
+    """Return the identities in an argument, [[scheme, id], ...].
+
+    Raises:
+        MalformedCommand: they are none.
+
+    """
+    if type(value) is not list or len(value) > IDENTITIES_MAX:
+        raise MalformedCommand(codes.MALFORMED, "identities are an array, and not many")
+    return tuple(map(_read_identity, value))
+
+
+def _read_identity(value: object) -> Identity:
+    if type(value) is list and len(value) == 2:  # for each write of a user: no `match`
+        scheme, name = value
+        if type(scheme) is str and type(name) is str:
+            return scheme, name
+    raise MalformedCommand(codes.MALFORMED, "an identity is [scheme, id]")
 
 
 def parse(request: list[object], *, internal: bool) -> Foreign:

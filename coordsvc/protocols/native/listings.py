@@ -46,7 +46,7 @@ def _extent_of(machine: StateMachine, read: Read) -> int:
     those behind a cursor, which may be gone by now.
     """
     match read.op, read.arguments:
-        case ops.CHILDREN, [str(path), _limit, _after, cursor, with_data]:
+        case ops.CHILDREN, [str() as path, _limit, _after, cursor, with_data]:
             node = machine.tree.nodes.get(path)
             count = len(node.children or ()) if node is not None else 0
             return max(count, FEW + 1) if cursor or with_data else count

@@ -147,10 +147,10 @@ def answer(  # noqa: PLR0911 - one for each question
         return queries.get(machine, path, who)
     if read.op == ops.PING:  # of every idle session
         return codes.OK, None
-    match read.op, read.arguments:
-        case ops.STAT, [str(path)]:
+    match read.op, read.arguments:  # the frequent ones with `as`, which takes a quarter of the time
+        case ops.STAT, [str() as path]:
             return queries.stat(machine, path, who)
-        case ops.CHILDREN, [str(path), int(limit), after, int(cursor), bool(data)]:
+        case ops.CHILDREN, [str() as path, int() as limit, after, int() as cursor, bool() as data]:
             assert after is None or isinstance(after, str)
             return queries.children(
                 machine,
@@ -169,7 +169,7 @@ def answer(  # noqa: PLR0911 - one for each question
             return queries.locks(machine, prefix, limit, after, who)
         case ops.LOCK_STATE, [str(path), int(request)]:
             return queries.lock_state(machine, path, request)
-        case ops.TOKEN_GET, [str(path), int(token)]:
+        case ops.TOKEN_GET, [str() as path, int() as token]:
             return queries.token(machine, path, token)
         case ops.GET_ACL, [str(path)]:
             return queries.acl(machine, path, who)

@@ -183,16 +183,6 @@ def test_another_shape_is_malformed(value):
     assert caught.value.code == codes.MALFORMED
 
 
-def test_identities_are_read():
-    assert acl.read_who([["ip", "10.0.0.1"], ["digest", "a:b"]]) == (
-        ("ip", "10.0.0.1"),
-        ("digest", "a:b"),
-    )
-    for value in (None, [["ip"]], [[1, 2]], [["a", "b"]] * 65):
-        with pytest.raises(MalformedCommand):
-            acl.read_who(value)
-
-
 def test_an_address_is_an_identity():
     assert acl.who_at("10.0.0.1:22") == (("ip", "10.0.0.1"),)
     assert acl.who_at("::1:22") == (("ip", "::1"),)

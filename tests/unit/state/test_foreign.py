@@ -6,7 +6,7 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.acl import ADMIN, CREATE, DELETE, READ, WRITE
 from coordsvc.state.arguments import MalformedCommand
-from coordsvc.state.foreign import fault_of, parse
+from coordsvc.state.foreign import fault_of, parse, read_who
 from coordsvc.state.parsing import validate
 from coordsvc.state.znode import STAT_AVERSION
 
@@ -228,3 +228,15 @@ def test_acls_survive_a_snapshot_and_an_undo(cell, session, canonical):
 @pytest.mark.parametrize("inner", [[], [[]], ["set"], [None], 5])
 def test_what_is_no_operation_gets_an_answer_whoever_sends_it(cell, session, inner):
     assert cell.do(session, ops.AS, [ANN], inner).code == codes.MALFORMED
+
+
+def test_identities_are_read():
+    assert read_who([["ip", "10.0.0.1"], ANN]) == (("ip", "10.0.0.1"), ("digest", "ann:x"))
+
+
+@pytest.mark.parametrize(
+    "value", [None, [["ip"]], [[*ANN, ""]], ["ip"], [[1, "a"]], [["ip", b"a"]], [ANN] * 65]
+)
+def test_what_are_no_identities_is_malformed(value):
+    with pytest.raises(MalformedCommand):
+        read_who(value)
