@@ -82,6 +82,14 @@ async def contend(client: Client, number: int) -> None:
         pass
 
 
+async def fence(client: Client, number: int) -> None:
+    """Write under a lock: anything, and then what follows that version."""
+    path = f"/load/{number % KEYS}"
+    async with client.lock(f"/locks/{number}") as held:
+        stat = await client.set(path, VALUE, guard=held)
+        await client.set(path, VALUE, version=stat.version, guard=held)
+
+
 async def transact(client: Client, number: int) -> None:
     """Change two nodes together, on a condition."""
     first, second = f"/load/{number % KEYS}", f"/load/{(number + 1) % KEYS}"
@@ -96,7 +104,7 @@ async def look_around(client: Client, number: int) -> None:
 
 MUCH: Final[tuple[tuple[Step, int], ...]] = (
     (put, 6_000), (get, 4_000), (get_local, 4_000), (come_and_go, 2_000), (lock, 2_000),
-    (transact, 500),
+    (fence, 500), (transact, 500),
 )  # fmt: skip
 """What to do, and how often in all."""
 LITTLE: Final[tuple[tuple[Step, int], ...]] = ((contend, 400), (look_around, 200))
@@ -144,6 +152,8 @@ async def ask_natively(addresses: list[str]) -> None:
         await alone.create("/load")
         for number in range(KEYS):
             await alone.create(f"/load/{number}", VALUE)
+        user = await stack.enter_async_context(connect(f"user:secret@{','.join(addresses)}"))
+        await repeat(fence, [user], times=500, outstanding=CONNECTIONS)
         many = [
             await stack.enter_async_context(connect(addresses[:1], prefer_leader=False))
             if number < NODES

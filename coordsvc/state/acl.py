@@ -173,7 +173,7 @@ def read_acl(value: object) -> Acl | None:
 
 def _read_entry(value: object) -> Entry:
     match value:
-        case [int(perms), str(scheme), str(name)] if type(perms) is int:
+        case [perms, str() as scheme, str() as name] if type(perms) is int:
             return perms, scheme, name
         case _:
             raise MalformedCommand(codes.MALFORMED, "an entry is [permissions, scheme, id]")
