@@ -165,7 +165,7 @@ class ShortWays:
             create = [ops.CREATE, 0, 0, path, data, ops.PERSISTENT, False, False, 0, guards]
             applied = self._create(session, serial, create, index, time_ms)
             if applied is not None:
-                applied.value = (True, applied.events[0].stat)
+                applied.value = (True, nodes[path].stat())
             return applied
         quotas = nodes.get(quota.QUOTA)
         if (
