@@ -26,7 +26,6 @@ from tests.bench.goals import (
     AMONG_SESSIONS_ROWS,
     FANOUT_ROWS,
     LOOP_ROWS,
-    PEER_WORKLOADS,
     SINGLE_ROWS,
     VARIANT_ROWS,
     Load,
@@ -118,7 +117,7 @@ def compare_loops(
         turns = Turns(drivers, options, progress)
         turns.take(plain)
         turns.take_among_sessions(among)
-    return [_comparison(row, turns.measures) for row in rows]
+    return [comparison_of(row, turns.measures) for row in rows]
 
 
 class Turns:
@@ -187,7 +186,8 @@ def _sleep_until(moment: float) -> None:
     time.sleep(max(0.0, moment - time.monotonic()))
 
 
-def _comparison(row: Row, measures: Measures) -> Comparison:
+def comparison_of(row: Row, measures: Measures) -> Comparison:
+    """Return what was measured of the load of `row`."""
     comparison = Comparison(row)
     for (load, service), taken in measures.items():
         if (load, service) == (row.load, BARE):
@@ -256,19 +256,7 @@ class Theirs:
 
         """
         return unless_it_stands_still(
-            lambda longer: self._drive(load, seconds * longer), self._progress.say
-        )
-
-    def _drive(self, load: Load, seconds: float) -> Measure:
-        peer = self._peer
-        if load.subject == "watch":
-            return peer.fanout(load.outstanding, max(seconds, fanout.SECONDS_MIN), door=load.door)
-        return peer.loop(
-            PEER_WORKLOADS[load.subject],
-            load.outstanding,
-            seconds,
-            connections=load.connections,
-            door=load.door,
+            lambda longer: self._peer.drive(load, seconds * longer), self._progress.say
         )
 
     def idle_sessions(self, count: int) -> contextlib.AbstractContextManager[None]:

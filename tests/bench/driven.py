@@ -14,7 +14,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
+from tests.bench import fanout
 from tests.bench.figures import Measure
+from tests.bench.goals import PEER_WORKLOADS, Load
 from tests.bench.workloads import KEYS, VALUE_BYTES
 
 STATE_VARIABLE: Final = "PEERS_STATE"
@@ -157,6 +159,18 @@ class Driven(ABC):
         except PeersError as error:
             print(f"  {error}; warmed up again", flush=True)
             self.load(workload, *arguments)
+
+    def drive(self, load: Load, seconds: float) -> Measure:
+        """Return one round of one load."""
+        if load.subject == "watch":
+            return self.fanout(load.outstanding, max(seconds, fanout.SECONDS_MIN), door=load.door)
+        return self.loop(
+            PEER_WORKLOADS[load.subject],
+            load.outstanding,
+            seconds,
+            connections=load.connections,
+            door=load.door,
+        )
 
     def loop(
         self,

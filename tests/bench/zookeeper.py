@@ -21,10 +21,10 @@ from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 from kazoo.retry import KazooRetry
 
 from tests.bench import calm, failover
-from tests.bench.against import require_alike
-from tests.bench.comparison import OURS, Comparison, figure_of
+from tests.bench.against import Measures, comparison_of, require_alike
+from tests.bench.comparison import OURS, Comparison
 from tests.bench.driven import Driven, unless_it_stands_still
-from tests.bench.figures import Measure, Summary
+from tests.bench.figures import Measure
 from tests.bench.goals import Figure, Load, Row
 from tests.bench.load import STEADY_PAUSE_S
 from tests.bench.nodes import Nodes
@@ -36,14 +36,33 @@ THEIRS: Final = "zookeeper"
 SESSION_S: Final = 30  # outlasts any outage here
 QUIET: Final = logging.getLogger("outage")
 QUIET.setLevel(logging.ERROR)  # kazoo tells of every attempt
-LOADS: Final = {"write": "put", "read": "sread", "synced read": "lread"}
-"""What the load generator calls each workload."""
+TITLES: Final = {
+    "write": "write",
+    "churn": "create + delete",
+    "local": "read",
+    "read": "sync + read",
+    "lock": "lock recipe",
+}
+"""Each workload in ZooKeeper's words."""
+
+
+def _rates(subject: str, *outstanding: int) -> list[Row]:
+    return [Row(TITLES[subject], Load(subject, w), Figure.RATE, times=1.0) for w in outstanding]
+
 
 LOOP_ROWS: Final = [
-    *(Row("write", Load("write", w), Figure.RATE, times=1.0) for w in (16, 64, 256)),
+    *_rates("write", 1, 16, 64, 256),
     *(Row("write, p99", Load("write", w), Figure.P99, times=1.0) for w in (16, 64, 256)),
-    *(Row("read", Load("read", w), Figure.RATE, times=1.0) for w in (1, 16, 64, 256)),
-    *(Row("sync + read", Load("synced read", w), Figure.RATE, times=1.0) for w in (16, 64, 256)),
+    *_rates("churn", 64, 256),
+    *_rates("local", 1, 16, 64, 256),
+    *_rates("read", 1, 16, 64, 256),
+    *_rates("lock", 1, 64, 256),
+    *(
+        Row(f"{title}, {n:,} connections", Load(subject, n, n), Figure.RATE, times=1.0)
+        for n in (64, 1_000)
+        for subject, title in TITLES.items()
+    ),
+    Row("last of N watchers, p50", Load("watch", 1_000), Figure.P50, times=1.0),
 ]
 OUTAGE_ROWS: Final = [
     Row("outage after kill -9 of the leader", Load("kill"), Figure.SECONDS, times=1.0),
@@ -92,9 +111,9 @@ def compare_loops(
     rows: list[Row], folder: Path, peers: Path, *, rounds: int, seconds: float
 ) -> list[Comparison]:
     """Return the closed loops of both, interleaved."""
-    measures: dict[tuple[str, int, str], list[Measure]] = {}
-    subjects = list(dict.fromkeys((row.load.subject, row.load.outstanding) for row in rows))
-    if not subjects:
+    measures: Measures = {}
+    loads = list(dict.fromkeys(row.load for row in rows))
+    if not loads:
         return []
     with Peer(THEIRS, peers) as theirs, Door(folder / "loops", peers) as ours:
         require_alike([theirs], folder)
@@ -102,33 +121,22 @@ def compare_loops(
         for _, side in sides:
             side.warm_up()
         for number in range(rounds):
-            for subject, outstanding in subjects:
+            for load in loads:
                 random.shuffle(sides)
                 for service, side in sides:
-                    turn = partial(_measured, side, LOADS[subject], outstanding, seconds)
+                    turn = partial(_measured, side, load, seconds)
                     other = theirs if side is ours else ours
                     measure = calm.undisturbed(turn, other.pids, print)
-                    measures.setdefault((subject, outstanding, service), []).append(measure)
+                    measures.setdefault((load, service), []).append(measure)
             print(f"  round {number + 1} done", flush=True)
-    return [_comparison(row, measures) for row in rows]
+    return [comparison_of(row, measures) for row in rows]
 
 
-def _measured(side: Driven, workload: str, outstanding: int, seconds: float) -> Measure:
+def _measured(side: Driven, load: Load, seconds: float) -> Measure:
     """Return one round. Only the peer is forgiven for answering nothing in it."""
     if isinstance(side, Door):
-        return side.loop(workload, outstanding, seconds)
-    return unless_it_stands_still(
-        lambda longer: side.loop(workload, outstanding, seconds * longer), print
-    )
-
-
-def _comparison(row: Row, measures: dict[tuple[str, int, str], list[Measure]]) -> Comparison:
-    found = Comparison(row)
-    for (subject, outstanding, service), taken in measures.items():
-        if (subject, outstanding) == (row.load.subject, row.load.outstanding):
-            found.figures[service] = [figure_of(row, one) for one in taken]
-            found.summaries[service] = Summary.of(taken)
-    return found
+        return side.drive(load, seconds)
+    return unless_it_stands_still(lambda longer: side.drive(load, seconds * longer), print)
 
 
 def compare_outages(
