@@ -1,4 +1,7 @@
-"""What the log can hold: commands, typed. `parsing` makes them of entries."""
+"""What the log can hold: commands, typed. `parsing` makes them of entries.
+
+Nobody changes one. They are not frozen, which would take 1,000 instructions more for each field.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from coordsvc.state.acl import Acl
 from coordsvc.state.arguments import Guards
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Create:
     """Create a node; `parents` creates what is missing above it."""
 
@@ -24,7 +27,7 @@ class Create:
     acl: Acl | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Put:
     """Create a node or set its data, whichever applies."""
 
@@ -34,7 +37,7 @@ class Put:
     guards: Guards
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Set:
     """Set the data of a node that has `version` (-1: any)."""
 
@@ -44,7 +47,7 @@ class Set:
     guards: Guards
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Delete:
     """Delete a node that has `version` (-1: any); `recursive` with all below it."""
 
@@ -54,7 +57,7 @@ class Delete:
     guards: Guards
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckVersion:
     """The node exists and has `version` (-1: any)."""
 
@@ -62,7 +65,7 @@ class CheckVersion:
     version: int
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckExists:
     """The node exists, or does not."""
 
@@ -70,7 +73,7 @@ class CheckExists:
     exists: bool
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckToken:
     """The token holds the lock at `path`."""
 
@@ -78,7 +81,7 @@ class CheckToken:
     token: Index
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckData:
     """The node holds exactly these bytes."""
 
@@ -86,7 +89,7 @@ class CheckData:
     data: bytes | None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckMzxid:
     """The node's data was last set at or before `revision`."""
 
@@ -94,7 +97,7 @@ class CheckMzxid:
     revision: Index
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CheckCzxid:
     """The node was created at `revision`: it is not a later one of the same name."""
 
@@ -107,7 +110,7 @@ Check: TypeAlias = CheckVersion | CheckExists | CheckToken | CheckData | CheckMz
 Step: TypeAlias = Write | Check
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Transaction:
     """If all `conditions` hold do `then`, else `otherwise`: all of it or nothing."""
 
@@ -116,7 +119,7 @@ class Transaction:
     otherwise: list[Step]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Acquire:
     """Claim the lock at `path`."""
 
@@ -127,7 +130,7 @@ class Acquire:
     note: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Release:
     """Give a claim up, held or waiting."""
 
@@ -135,7 +138,7 @@ class Release:
     request: Index
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Break:
     """Take the lock at `path` from all its holders."""
 
@@ -143,12 +146,12 @@ class Break:
     note: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Close:
     """End the session that sends it."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class OpenSession:
     """Open a session; its id will be the index of the entry."""
 
@@ -158,19 +161,19 @@ class OpenSession:
     address: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class ExpireSession:
     """End a session whose lease ran out."""
 
     session: SessionId
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Tick:
     """Do what is due at the entry's stamp."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class EndSession:
     """End a session because an operator says so."""
 

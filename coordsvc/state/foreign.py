@@ -33,7 +33,7 @@ CODE_MAX: Final = 31
 """Of the codes that the state machine decides."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class SetAcl:
     """Set the ACL of a node whose ACL has `version` (-1: any)."""
 
@@ -42,7 +42,7 @@ class SetAcl:
     version: int
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Refuse:
     """Fail: the door found a fault in an operation whose turn comes behind others."""
 
@@ -52,14 +52,14 @@ class Refuse:
 ForeignStep: TypeAlias = Step | SetAcl | Refuse
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Multi:
     """Do all steps or none."""
 
     steps: list[ForeignStep]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class As:
     """Do something as somebody with these identities."""
 
@@ -67,7 +67,7 @@ class As:
     command: ForeignStep | Multi
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class AttachSession:
     """Have a session go on over another connection, and nothing behind it over the old one.
 
