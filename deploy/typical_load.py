@@ -91,8 +91,9 @@ async def fence(client: Client, number: int) -> None:
 
 
 async def transact(client: Client, number: int) -> None:
-    """Change two nodes together, on a condition."""
+    """Change one node on a condition, and two together."""
     first, second = f"/load/{number % KEYS}", f"/load/{(number + 1) % KEYS}"
+    await client.txn().when_exists(first).set(first, VALUE).commit()
     await client.txn().when_exists(first).set(first, VALUE).set(second, VALUE).commit()
 
 

@@ -226,6 +226,16 @@ def _transaction_with(arguments: list[object], condition_parsers: _StepParsers) 
     )
 
 
+def parse_conditions(value: object) -> list[Step]:
+    """Return the conditions of a transaction, of the newest version.
+
+    Raises:
+        MalformedCommand: unknown operation, wrong shape, or an argument out of its bounds.
+
+    """
+    return _steps(value, _CONDITION_PARSERS)
+
+
 def parse_step(value: object) -> Step:
     """Return the step in `value`, `[op, *arguments]`, of those that a branch may have.
 

@@ -13,27 +13,34 @@ from typing import Final, TypeAlias
 from coordsvc.base import limits
 from coordsvc.base.ids import Serial
 from coordsvc.base.vocabulary import ops
-from coordsvc.state.arguments import NUMBER_BITS
+from coordsvc.state.arguments import NUMBER_BITS, MalformedCommand
+from coordsvc.state.commands import Step
+from coordsvc.state.parsing import parse_conditions, parse_step
 
 ANY_VERSION: Final = -1
 NOTE_LENGTH_MAX: Final = limits.NOTE_BYTES_MAX // 4
 """Characters that certainly are no more bytes than a note may have."""
 
-Guards: TypeAlias = list[object]
+SentGuards: TypeAlias = list[object]
 """As they came: none, or one that `read_guard` takes."""
-Create: TypeAlias = tuple[str, bytes, int, bool, Guards]
+Create: TypeAlias = tuple[str, bytes, int, bool, SentGuards]
 """Path, data, kind, whether sequential, guards."""
-Write: TypeAlias = tuple[str, bytes, int, Guards]
+Write: TypeAlias = tuple[str, bytes, int, SentGuards]
 """Path, data, version, guards."""
-Delete: TypeAlias = tuple[str, int, Guards]
+Delete: TypeAlias = tuple[str, int, SentGuards]
 """Path, version, guards."""
 Acquire: TypeAlias = tuple[str, bool, int, str]
 """Path, whether shared, delay_ms, note."""
 Release: TypeAlias = tuple[str, int]
 """Path, claim."""
+CheckedWrite: TypeAlias = tuple[list[Step], list[Step], list[object]]
+"""The conditions, the checks in the branch, and its write as a request, still to be read."""
+
+_CHECKS: Final = frozenset({ops.CHECK_VERSION, ops.CHECK_TOKEN})
+_WRITES: Final = frozenset({ops.CREATE, ops.PUT, ops.SET, ops.DELETE})
 
 
-def read_guard(guards: Guards) -> tuple[str, int] | None:
+def read_guard(guards: SentGuards) -> tuple[str, int] | None:
     """Read the path and the token of guards that are just one."""
     guard = guards[0]
     if len(guards) != 1 or type(guard) is not list or len(guard) != 2:
@@ -131,6 +138,33 @@ def read_release(request: list[object]) -> Release | None:
     return None
 
 
+def read_checked_write(request: list[object]) -> CheckedWrite | None:
+    """Read a MULTI, or a TXN without a second branch, that only checks and then writes once."""
+    if request[0] == ops.TXN and len(request) == 6 and request[5] == []:
+        conditions, steps = request[3], request[4]
+    elif request[0] == ops.MULTI and len(request) == 4:
+        conditions, steps = [], request[3]
+    else:
+        return None
+    if type(steps) is not list or not 0 < len(steps) <= limits.TXN_OPS_MAX:
+        return None
+    *before, write = steps
+    for step in before:
+        if _op_of(step) not in _CHECKS:
+            return None
+    if _op_of(write) not in _WRITES:
+        return None
+    try:
+        checks = list(map(parse_step, before))
+        return parse_conditions(conditions), checks, [write[0], 0, 0, *write[1:]]
+    except MalformedCommand:
+        return None
+
+
+def _op_of(step: object) -> int | None:
+    return step[0] if type(step) is list and step and type(step[0]) is int else None
+
+
 READERS: Final[dict[object, Callable[[list[object]], object]]] = {
     ops.CREATE: read_create,
     ops.PUT: read_write,
@@ -139,7 +173,7 @@ READERS: Final[dict[object, Callable[[list[object]], object]]] = {
     ops.ACQUIRE: read_acquire,
     ops.RELEASE: read_release,
 }
-"""The reader for each operation that has one."""
+"""The reader for each operation whose reader leaves nothing unread."""
 
 
 def is_plain(op: int, serial: Serial, request: list[object]) -> bool:

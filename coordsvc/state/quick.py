@@ -1,10 +1,10 @@
 """The short ways of the commonest commands, where nothing special is the matter.
 
 CREATE, PUT, SET and DELETE of a node that nobody else has an eye on, and ACQUIRE and RELEASE of a
-lock that nobody else wants; also with a version, under a guard, or AS somebody. Each does in one
-function what the general way does object by object, for half of its instructions, on every
-replica; so conditions are asked and objects filled in here that others own. `test_quick.py` holds
-the two ways against each other.
+lock that nobody else wants; also with a version, under a guard, AS somebody, or as the one write
+of a transaction. Each does in one function what the general way does object by object, for half of
+its instructions, on every replica; so conditions are asked and objects filled in here that others
+own. `test_quick.py` holds the two ways against each other.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import Final, TypeAlias
 
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, Serial
+from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import acl, plain, quota, versions
 from coordsvc.state.acl import Who
@@ -27,6 +28,8 @@ from coordsvc.state.locks import Claim, Lock, LockTable
 from coordsvc.state.results import Applied
 from coordsvc.state.sessions import Session, SessionTable
 from coordsvc.state.tree import PROTECTED, Tree
+from coordsvc.state.turn import Turn
+from coordsvc.state.writes import Writes
 from coordsvc.state.znode import FIT_EVERY, Znode
 
 ShortWay: TypeAlias = Callable[
@@ -50,7 +53,17 @@ class ShortWays:
     there is something rare to look at: a quota, another who waits, a rule for an address.
     """
 
-    __slots__ = ("_expiry", "_history", "_locks", "_sessions", "_tree", "_who", "by_op", "digest")
+    __slots__ = (
+        "_expiry",
+        "_history",
+        "_locks",
+        "_sessions",
+        "_tree",
+        "_who",
+        "_writes",
+        "by_op",
+        "digest",
+    )
 
     def __init__(
         self,
@@ -67,6 +80,7 @@ class ShortWays:
         self._locks = locks
         self._expiry = expiry
         self._history = history
+        self._writes = Writes(tree, locks)
         self._who = _ANYBODY
         self.digest = digest
         """Of the version of the state that runs."""
@@ -77,6 +91,8 @@ class ShortWays:
             ops.DELETE: ShortWays._delete,
             ops.ACQUIRE: ShortWays._acquire,
             ops.RELEASE: ShortWays._release,
+            ops.TXN: ShortWays._checked_write,
+            ops.MULTI: ShortWays._checked_write,
             ops.AS: ShortWays._as,
         }
 
@@ -98,7 +114,35 @@ class ShortWays:
         finally:
             self._who = _ANYBODY
 
-    def _holds(self, guards: plain.Guards) -> bool:
+    def _checked_write(
+        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+    ) -> Applied | None:
+        """Compare and set: with one write, which comes last, there is never anything to undo."""
+        read = plain.read_checked_write(request)
+        if read is None or self._tree.version < versions.CZXID_IS_CHECKED:
+            return None
+        conditions, checks, write = read
+        turn = Turn(index, time_ms, session.id)
+        turn.who = self._who
+        for condition in conditions:
+            code = self._writes.run(turn, condition)[0]
+            if code == codes.DENIED or (code and plain.READERS[write[0]](write) is None):
+                return None
+            if code:  # as it does for most of those who compete
+                self.digest.take_value(index, time_ms, session.id, (False, []))
+                return Applied(session.id, serial, codes.OK, index, (False, []))
+        results: list[Value] = []
+        for check in checks:
+            if self._writes.run(turn, check)[0]:
+                return None
+            results.append((codes.OK, None))
+        applied = self.by_op[write[0]](self, session, serial, write, index, time_ms)
+        if applied is not None:
+            results.append((codes.OK, applied.value))
+            applied.value = (True, results)
+        return applied
+
+    def _holds(self, guards: plain.SentGuards) -> bool:
         guard = plain.read_guard(guards)
         return guard is not None and self._locks.is_valid(guard[0], guard[1])
 

@@ -174,6 +174,15 @@ class TransactionFlow(Flow):
         self.client.submit(ops.TXN, (((ops.CHECK_EXISTS, path, True),), then, ()), self.finish)
 
 
+class PairFlow(Flow):
+    """Sets two keys together."""
+
+    def ask(self) -> None:
+        first = (ops.SET, self.next_path(), self.run.value, -1, ())
+        second = (ops.SET, self.next_path(), self.run.value, -1, ())
+        self.client.submit(ops.TXN, ((), (first, second), ()), self.finish)
+
+
 class ChurnFlow(Flow):
     """Creates a node and deletes it; each is an operation."""
 
@@ -259,5 +268,6 @@ FLOWS: dict[str, type[Flow]] = {
     "guarded": GuardedFlow,
     "ruled": RuledFlow,
     "transaction": TransactionFlow,
+    "pair": PairFlow,
     "sequence": SequenceFlow,
 }

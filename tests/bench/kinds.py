@@ -42,6 +42,7 @@ KINDS: Final = (
     Kind("write by a user", WRITE, replace(WRITE, user=USER)),
     Kind("write by a user, with access rules", WRITE, replace(WRITE, workload="ruled", user=USER)),
     Kind("write in a transaction", WRITE, replace(WRITE, workload="transaction")),
+    Kind("two writes in a transaction", WRITE, replace(WRITE, workload="pair")),
     Kind("create + delete, in sequence", CHURN, replace(CHURN, workload="sequence")),
     Kind("lock + unlock cycle by a user", LOCK, replace(LOCK, user=USER)),
     Kind("a lock that 64 want, beside one", LONE_LOCK, Loop("contended", 64, 64, awaited=True)),

@@ -11,6 +11,7 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import versions
 from coordsvc.state.machine import StateMachine
+from tests.unit.state.lives import FIRST, NEWEST_CLAIM, answered, entry, life, opened
 
 QUOTA = "/zookeeper/quota/a/zookeeper_"
 LARGE = bytes(2_000)
@@ -98,8 +99,6 @@ LIVING = [step for step in COMMON if step[0] not in {ops.ACQUIRE, ops.RELEASE}]
 
 USER = [["ip", "10.0.0.1"], ["digest", "a:b"]]
 STRANGER = [["digest", "c:d"]]
-NEWEST_CLAIM = object()
-"""For guards: that of the sender's latest claim, which may hold, wait, or have another token."""
 
 
 def writes_of(path, guards):
@@ -126,12 +125,41 @@ RULING = [
     (ops.RELEASE, None, 0),
 ]  # fmt: skip
 
+CHECKS = [
+    *((ops.CHECK_VERSION, "/a/b", version) for version in (-1, 0, 1)),
+    (ops.CHECK_TOKEN, "/a", 1),
+]
+CONDITIONS = [
+    *CHECKS,
+    *((ops.CHECK_EXISTS, "/a/b", exists) for exists in (False, True)),
+    (ops.CHECK_DATA, "/a/b", b"x"),
+    (ops.CHECK_MZXID, "/a/b", 30),
+    (ops.CHECK_CZXID, "/a", 10),
+]
+
+
+def checked(check, write):
+    """Return each way to say it; not each has a place for every check."""
+    return [
+        (ops.TXN, [check], [write], []),
+        (ops.TXN, [], [check, write], []),
+        (ops.MULTI, [check, write]),
+    ]
+
+
+COMPARING = [
+    step
+    for check in CONDITIONS
+    for write in writes_of("/a/b", [])
+    for step in checked(check, write)
+]
+
 
 @st.composite
 def lives(draw):
-    """Who, what, and how many serials back: a command may be a copy."""
+    """Steps, mostly of one kind."""
     mixed = [[*COMMON, *COMMON, *RARE], [*COMMON, *RARE], [*GUARDING, *RULING, *RARE]]
-    usual = draw(st.sampled_from([*mixed, LOCKING, LIVING, GUARDING, RULING]))
+    usual = draw(st.sampled_from([*mixed, LOCKING, LIVING, GUARDING, RULING, COMPARING]))
     steps = st.tuples(
         st.sampled_from([1, 1, 1, 2]),
         st.sampled_from(usual),
@@ -139,72 +167,6 @@ def lives(draw):
     )
     ends = st.sampled_from([TICK, TICK, *ENDS])
     return draw(st.lists(st.one_of(*[steps] * 12, ends), min_size=20, max_size=60))
-
-
-FIRST = 10
-"""The index of the first of them."""
-
-
-def opened(*, version=1):
-    machine = StateMachine()
-    for index in (1, 2):
-        machine.apply(
-            index, 10, msgpack.packb([0, [ops.OPEN_SESSION, 9, 9, b"p" * 16, 5_000, "", ""]])
-        )
-    if version > 1:
-        machine.apply(3, 10, msgpack.packb([0, [ops.RAISE_VERSION, 9, 9, version]]))
-    return machine
-
-
-def answered(**options):
-    """Return a machine with a session that has had an answer."""
-    machine = opened(**options)
-    machine.apply(9, 10, entry(9, 1, (ops.DELETE, "/none", -1, False, [])))
-    return machine
-
-
-def entry(index, session, request, back=0, claims=None):
-    serial = index - back
-    op, *arguments = request
-    if op == ops.RELEASE and arguments[0] is None:
-        mine = sorted((claims or {}).items())
-        claim, path = mine[arguments[1] % len(mine)] if mine else (index - 1, "/a")
-        arguments = [path, claim]
-    if arguments and arguments[-1] is NEWEST_CLAIM:
-        claim, path = max((claims or {index: "/a"}).items())
-        arguments[-1] = [[path, claim]]
-    return msgpack.packb([session, [op, serial, max(1, serial - 2), *arguments]])
-
-
-def chunks_of(capture):
-    chunks = []
-    while (chunk := capture.next_chunk()) is not None:
-        chunks.append(chunk)
-    return chunks
-
-
-def life(steps, *, short, version=versions.NEWEST, capture_at=0, restore_at=0):
-    """Return everything anybody could see of a state machine that lived through `steps`."""
-    machine = opened(version=version)
-    seen, chunks, time_ms = [], [], 10
-    for index, (session, request, back) in enumerate(steps, FIRST):
-        if index == capture_at:
-            capture = machine.capture()
-        if index == restore_at and not capture_at:
-            machine = StateMachine.restore(chunks_of(machine.capture()))
-        if not short:
-            machine._short_ways.by_op.clear()
-        time_ms += limits.CONTAINER_IDLE_MS if request[0] == ops.TICK else 1
-        sender = machine.sessions.by_id.get(session)
-        data = entry(index, session, request, back, sender and sender.claims)
-        applied = machine.apply(index, time_ms, data)
-        claims = [each.claims for each in machine.sessions.by_id.values()]
-        mine = [each.ephemerals for each in machine.sessions.by_id.values()]
-        seen.append(repr((applied, machine.digest, machine.next_due_ms(), claims, mine)))
-        seen.append(repr((machine.expiry.ttls.due_at, machine.expiry.containers.due_at)))
-    if FIRST <= capture_at < FIRST + len(steps):
-        chunks = chunks_of(capture)
-    return seen, chunks, chunks_of(machine.capture()), machine.history.events
 
 
 @settings(max_examples=400, deadline=None)
@@ -323,6 +285,55 @@ def test_a_guard_holds_just_as_long_as_its_lock(guarded, exists, end):
     assert life(steps, short=True) == life(steps, short=False)
 
 
+HOLDS, FAILS = (ops.CHECK_VERSION, "/a", 0), (ops.CHECK_VERSION, "/a", 1)
+SET = (ops.SET, "/a", b"", -1, [])
+
+
+@pytest.mark.parametrize("version", [1, versions.CZXID_IS_CHECKED - 1, versions.NEWEST])
+@pytest.mark.parametrize(
+    "step",
+    [
+        *(step for check in CONDITIONS for step in checked(check, SET)),
+        *(
+            step
+            for check in (HOLDS, FAILS)
+            for write in (*writes_of("/box", []), SET[:-1], (ops.SET, "/a", None, -1, []))
+            for step in checked(check, write)
+        ),
+        *((ops.TXN, [check], [SET], other) for check in (HOLDS, FAILS) for other in ([SET], None)),
+        *(
+            (ops.TXN, [one, two], [HOLDS, SET], [])
+            for one in (HOLDS, FAILS)
+            for two in (FAILS, SET)
+        ),
+        (ops.TXN, [HOLDS, HOLDS], [HOLDS, HOLDS, SET], []),
+        *((ops.TXN, [], [*[HOLDS] * count, SET], []) for count in (1_023, 1_024)),
+        *((ops.MULTI, [last]) for last in (HOLDS, (), 5, ([],), (float(ops.SET), *SET[1:]))),
+        (ops.MULTI, [(ops.ACQUIRE, "/a", False, True, 0, "")]),
+        (ops.MULTI, [SET, (ops.DELETE, "/none", -1, False, [])]),
+        *((ops.MULTI, steps) for steps in ([], None, [SET, SET], [SET, FAILS])),
+        (ops.MULTI, [SET], []),
+        (ops.TXN, None, [SET], []),
+        (ops.TXN, [], [SET]),
+        (ops.TXN, [], [SET], [], []),
+    ],
+)
+def test_a_transaction_is_done_undone_or_refused_alike(step, version):
+    steps = [*BEGINNING, (1, step, 0), (1, step, 1)]
+    assert life(steps, short=True, version=version) == life(steps, short=False, version=version)
+
+
+@pytest.mark.parametrize("reader", [USER[1], ("world", "anyone"), ("ip", "10.0.0.1")])
+@pytest.mark.parametrize("step", checked((ops.CHECK_VERSION, "/box", 0), SET))
+def test_a_check_takes_the_right_to_read(step, reader):
+    steps = [
+        *BEGINNING,
+        (1, (ops.SET_ACL, "/box", [[1, *reader]], -1), 0),
+        *((1, each, 0) for each in (step, (ops.AS, STRANGER, step), (ops.AS, USER, step))),
+    ]
+    assert life(steps, short=True) == life(steps, short=False)
+
+
 CYCLE = [
     (1, (ops.CREATE, "/n", b"1", 0, False, False, 0, []), 0),
     (1, (ops.SET, "/n", b"2", -1, []), 0),
@@ -353,13 +364,15 @@ PARTICULAR = [
     (ops.DELETE, "/lock/n0000000000", 0, False, GUARD),
     (ops.PUT, "/lock/new", b"2", False, GUARD),
     (ops.SET, "/lock", b"3", 0, GUARD),
+    *checked((ops.CHECK_TOKEN, *GUARD[0]), (ops.SET, "/lock", b"4", -1, [])),
+    (ops.TXN, [(ops.CHECK_VERSION, "/lock", 0)], [(ops.SET, "/lock", b"5", -1, [])], []),
 ]
 
 
 @pytest.mark.parametrize("who", [None, USER], ids=["open to all", "with rules"])
-def test_they_are_taken_with_versions_guards_and_users_too(monkeypatch, who):
+def test_they_are_taken_with_versions_guards_conditions_and_users_too(monkeypatch, who):
     machine = opened(version=versions.NEWEST)
-    rules = [[14, *(USER[1] if who else ("world", "anyone"))]]
+    rules = [[15, *(USER[1] if who else ("world", "anyone"))]]
     machine.apply(9, 10, entry(9, 1, (ops.CREATE_ACL, "/lock", b"", 0, False, 0, rules)))
     monkeypatch.setattr(StateMachine, "_perform", None)
     for index, request in enumerate(PARTICULAR, FIRST):
