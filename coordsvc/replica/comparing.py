@@ -7,7 +7,7 @@ sums all that was applied, so whoever agrees at a later index vouches for the sn
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from typing import Final
 
 from coordsvc.base.ids import Index, Millis, NodeId
@@ -38,6 +38,7 @@ class Comparing:
         checkpoints: Checkpoints,
         snapshots: SnapshotTraffic,
         *,
+        linked: Container[NodeId],
         outvoted: Callable[[Index, int, int, Millis], None],
         log: Logger,
     ) -> None:
@@ -52,7 +53,7 @@ class Comparing:
         self._snapshots = snapshots
         self._outvoted = outvoted
         self._log = log
-        self._linked: dict[NodeId, None] = {}
+        self._linked = linked
         self._dissent = Dissent()
         self._round: list[Comparison] = []
         """The last is at the commit index. One before it is at a checkpoint, which also a member
@@ -77,13 +78,8 @@ class Comparing:
 
     def link_made(self, peer: NodeId, effects: Effects) -> None:
         """Ask a member that may have missed the question."""
-        self._linked[peer] = None
         if self._raft.heard_ms(peer) >= 0:
             self._ask([peer], effects)
-
-    def link_lost(self, peer: NodeId) -> None:
-        """Wait no longer for a member."""
-        self._linked.pop(peer, None)
 
     def on_reply(self, peer: NodeId, message: messages.DigestReply) -> None:
         """Note the digest of another member; `go_on` acts on it."""

@@ -79,8 +79,16 @@ class Health:
         """Whether nothing may be applied: the state is wrong, or has made way for a snapshot's."""
         self.refusal = ""
         """Why the state is not read and no client is taken in; always something while halted."""
+        self.linked: set[NodeId] = set()
+        """To whom a connection stands."""
         self.comparing = Comparing(
-            host, raft, self.checkpoints, snapshots, outvoted=self._found_out, log=log
+            host,
+            raft,
+            self.checkpoints,
+            snapshots,
+            linked=self.linked,
+            outvoted=self._found_out,
+            log=log,
         )
         self._node = node
         self._host = host
@@ -128,6 +136,7 @@ class Health:
     def link_made(self, peer: NodeId, effects: Effects) -> None:
         """A connection stands: what the peer said on an older one is said again if it holds."""
         self.link_lost(peer)
+        self.linked.add(peer)
         effects.send.append((peer, self.upgrade.ours))
         self.comparing.link_made(peer, effects)
         if self.room.alarm:
@@ -137,7 +146,7 @@ class Health:
         """Nobody is held up by a member that cannot say that it has room again."""
         self.room.told(peer, full=False)
         self.upgrade.link_lost(peer)
-        self.comparing.link_lost(peer)
+        self.linked.discard(peer)
 
     # Comparing.
 

@@ -228,7 +228,8 @@ class Turning:
 
     def hand_over(self, now: Millis, to: NodeId | None = None) -> bool:
         """Hand leadership to `to`, or to whoever is furthest; False if nobody can take it."""
-        heir = heir_of(self.raft, heard_after=now - self.settings.raft.election_ms, to=to)
+        heard_after = now - self.settings.raft.election_ms
+        heir = heir_of(self.raft, self.health.linked, heard_after=heard_after, to=to)
         return heir is not None and self.raft.transfer_to(heir, now)
 
     def _follow_leadership(self, now: Millis) -> None:

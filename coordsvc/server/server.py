@@ -239,7 +239,10 @@ class Server:
         self.driver.schedule()
         while self.replica.leading and loop.time() < until:  # noqa: ASYNC110 - no event tells
             await asyncio.sleep(0.01)
-        self.log.info("leadership handed over", to=self.replica.raft.leader)
+        if self.replica.leading:
+            self.log.warning("nobody took leadership over: the others will elect one")
+        else:
+            self.log.info("leadership handed over", to=self.replica.raft.leader)
 
 
 async def listening(start: Coroutine[None, None, None], address: Address, option: str) -> None:

@@ -206,7 +206,9 @@ def stand():
     raft.term_at = lambda index: 1 if index <= 5 else 2
     host = SimpleNamespace(node="a", machine=SimpleNamespace(revision=5, digest=7))
     snapshots = Mock(unvouched_index=5, release=Mock(return_value=[]))
-    comparing = Comparing(host, raft, Checkpoints(), snapshots, outvoted=Mock(), log=Mock())
+    comparing = Comparing(
+        host, raft, Checkpoints(), snapshots, linked=(), outvoted=Mock(), log=Mock()
+    )
     return raft, snapshots, comparing
 
 

@@ -4,6 +4,8 @@ from coordsvc.raft.messages import Membership
 from coordsvc.raft.node import PeerView
 from coordsvc.replica.heirs import heir_of
 
+ALL = {"b", "c", "d"}
+
 
 class Raft:
     def __init__(self, **views):
@@ -18,18 +20,24 @@ class Raft:
 
 
 def test_the_furthest_voter_is_the_heir():
-    assert heir_of(Raft(b=(5, 100), c=(7, 100)), heard_after=50) == "c"
+    assert heir_of(Raft(b=(5, 100), c=(7, 100)), ALL, heard_after=50) == "c"
 
 
 def test_who_was_not_heard_from_lately_is_no_heir():
-    assert heir_of(Raft(b=(5, 100), c=(7, 50)), heard_after=50) == "b"
+    assert heir_of(Raft(b=(5, 100), c=(7, 50)), ALL, heard_after=50) == "b"
+
+
+def test_who_has_just_hung_up_is_no_heir():
+    raft = Raft(b=(5, 100), c=(7, 100))
+    assert heir_of(raft, {"b"}, heard_after=50) == "b"
+    assert heir_of(raft, {"b"}, heard_after=50, to="c") is None
 
 
 def test_who_is_named_must_have_been_heard_from_too():
     raft = Raft(b=(5, 100), c=(7, 50))
-    assert heir_of(raft, heard_after=50, to="b") == "b"
-    assert heir_of(raft, heard_after=50, to="c") is None
+    assert heir_of(raft, ALL, heard_after=50, to="b") == "b"
+    assert heir_of(raft, ALL, heard_after=50, to="c") is None
 
 
 def test_who_only_learns_is_no_heir():
-    assert heir_of(Raft(d=(9, 100)), heard_after=50) is None
+    assert heir_of(Raft(d=(9, 100)), ALL, heard_after=50) is None

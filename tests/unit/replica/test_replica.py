@@ -1,5 +1,7 @@
 """One member's mind, alone and in groups of three, without sockets and files."""
 
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.raft.messages import AppendReply, Heartbeat, HeartbeatReply
@@ -307,6 +309,16 @@ def test_leadership_is_not_handed_to_a_member_that_is_down(cluster):
     client.put("/x")
     cluster.settle()
     assert client.answers, "until that was given up nothing could be written"
+
+
+@pytest.mark.parametrize("which", [0, 1])
+def test_nor_to_one_that_has_only_just_gone(cluster, which):
+    cluster.advance(500)
+    old, gone, heir = cluster.leader, cluster.followers[which], cluster.followers[1 - which]
+    cluster.stop(gone)
+    assert cluster[old].hand_over(cluster.now)
+    cluster.settle()
+    assert cluster.leader == heir
 
 
 def test_nobody_can_take_over_from_a_single_replica(make_cluster):

@@ -20,6 +20,7 @@ from coordsvc.storage.wal import WriteAheadLog
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
+from tests.unit.server.ends import Listening
 
 
 class Caller:
@@ -179,6 +180,16 @@ async def test_a_node_that_stops_has_only_so_long_for_its_goodbyes(one, monkeypa
     await asyncio.wait_for(one.stop("n1"), 5)
     assert (await caller.next(ops.GOODBYE))[1] == codes.STOPPING
     caller.close()
+
+
+async def test_a_leader_that_nobody_took_over_from_says_so(three, monkeypatch):
+    leader = await three.start_all()
+    leader.log = log = Listening()
+    monkeypatch.setattr("coordsvc.server.server.HAND_OVER_S", 0)
+    monkeypatch.setattr(type(leader.replica), "hand_over", lambda *_: True)
+    await three.stop(leader.settings.node)
+    assert log.warnings == [("nobody took leadership over: the others will elect one", {})]
+    assert not log.infos
 
 
 async def test_a_node_that_was_away_catches_up(three):
