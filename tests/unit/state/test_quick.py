@@ -289,7 +289,6 @@ HOLDS, FAILS = (ops.CHECK_VERSION, "/a", 0), (ops.CHECK_VERSION, "/a", 1)
 SET = (ops.SET, "/a", b"", -1, [])
 
 
-@pytest.mark.parametrize("version", [1, versions.CZXID_IS_CHECKED - 1, versions.NEWEST])
 @pytest.mark.parametrize(
     "step",
     [
@@ -318,9 +317,10 @@ SET = (ops.SET, "/a", b"", -1, [])
         (ops.TXN, [], [SET], [], []),
     ],
 )
-def test_a_transaction_is_done_undone_or_refused_alike(step, version):
+def test_a_transaction_is_done_undone_or_refused_alike(step):
     steps = [*BEGINNING, (1, step, 0), (1, step, 1)]
-    assert life(steps, short=True, version=version) == life(steps, short=False, version=version)
+    for version in (1, versions.CZXID_IS_CHECKED - 1, versions.NEWEST):
+        assert life(steps, short=True, version=version) == life(steps, short=False, version=version)
 
 
 @pytest.mark.parametrize("reader", [USER[1], ("world", "anyone"), ("ip", "10.0.0.1")])
