@@ -19,7 +19,7 @@ from tests.integration.programs import ROOT, Program, coordctl, environment, pro
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
 EXAMPLES = ROOT / "examples"
 FREEZING = f"""
 import itertools, runpy, signal, sys, time

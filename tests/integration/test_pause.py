@@ -60,6 +60,7 @@ def stale_reads_of(address, written, revision, seconds):
     return stale
 
 
+@pytest.mark.slow
 async def test_a_leader_that_stood_still_serves_no_past_and_leads_no_more(cluster):
     addresses = {plan.name: plan.client_address for plan in cluster.plans}
     async with Load(addresses, session_timeout_s=6) as load:

@@ -117,6 +117,7 @@ async def test_a_node_that_was_away_for_long_is_given_a_snapshot(tmp_path):
     assert "snapshot installed" in log
 
 
+@pytest.mark.slow
 async def test_a_node_whose_folder_lost_its_log_is_not_let_in(cluster):
     leader = await cluster.wait_leader()
     victim = next(name for name in cluster.nodes if name != leader)

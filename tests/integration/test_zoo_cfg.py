@@ -45,6 +45,7 @@ class Ensemble(Cluster):
             self.nodes[plan.name] = LocalNode(plan, ["--zoo-cfg", str(file)])
 
 
+@pytest.mark.slow
 def test_an_ensemble_starts_from_its_files_as_they_are(tmp_path):
     with Ensemble(tmp_path) as cluster:
         endpoints = [plan.client_address for plan in cluster.plans]

@@ -14,7 +14,7 @@ from tests.sim.run import Tuning
 
 FRESH = [*range(1, 5), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(5, 31))]
 """CI runs two hundred more."""
-LONG = {100351}
+LONG = {100351, 961167}
 KNOWN = [
     pytest.param(seed, marks=pytest.mark.slow) if seed in LONG else seed for seed in known_seeds()
 ]

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 DOCUMENT = Path(__file__).parents[3] / "docs" / "testing.md"
 ODD_USES = """
 import pytest
@@ -31,6 +33,7 @@ def run_pytest(folder, tests, program=("-m", "pytest")):
     )
 
 
+@pytest.mark.slow
 def test_the_tests_in_the_document_pass_by_themselves(tmp_path):
     samples = re.findall(r"```python\n(.*?)```", DOCUMENT.read_text(), re.DOTALL)
     done = run_pytest(tmp_path, samples[0])
