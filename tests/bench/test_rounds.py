@@ -175,7 +175,7 @@ def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
     monkeypatch.setattr(machine, "bare_fanout", lambda s: clock.sleep(s) or Measure(1, 7, 7))
     turns = turns_of([Noting(OURS, 1, clock, p50_us=10), Noting("peer", 2, clock, p50_us=40)], 2)
     turns.take([FANOUT_ROWS[0].load])
-    found = against._comparison(FANOUT_ROWS[0], turns.measures)
+    found = against.comparison_of(FANOUT_ROWS[0], turns.measures)
     assert (found.bare, found.ratio) == ([7, 7], 0.25)
     assert report.beside_the_limit(found).endswith("ours is 1.43 times that, the goal 2.86")
 
