@@ -77,6 +77,7 @@ def test_leadership_is_handed_over_from_any_node(shared_cluster):
     assert shared_cluster.leader() == "n3"
 
 
+@pytest.mark.slow
 def test_a_backup_starts_a_new_cluster(shared_cluster, tmp_path):
     for number in range(20):
         create(shared_cluster, f"/http/backup/{number}", b"%d" % number)

@@ -205,9 +205,8 @@ def outcome_of(seed):
     return "recovered" if life.lost else "nothing lost"
 
 
-@pytest.mark.parametrize(
-    "first", [0, *(pytest.param(first, marks=pytest.mark.slow) for first in range(60, 1_200, 60))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(0, 1_200, 60))
 def test_a_new_folder_never_counts_for_the_lost_one_and_the_cluster_recovers(first):
     outcomes = [outcome_of(seed) for seed in range(first, first + 60)]
     assert outcomes.count("recovered") >= 30, "too few lives show anything"
