@@ -1,26 +1,19 @@
 """The same workloads on other services and on ours, side by side in one run.
 
-All clusters stand at the same time, and each row of each round drives one after another, so
-that whatever else this machine does falls on all of them alike. None pays for what another does
-meanwhile (calm.py), so idle sessions are held on one at a time. What ends or fills a cluster has a
-cluster to itself.
+Closed loops and fan-outs take turns (turns.py). What ends or fills a cluster has one to itself.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
-import random
-import time
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
-from tests.bench import alone, calm, fanout, machine, proc, report, workloads
-from tests.bench.comparison import OURS, Comparison, figure_of
+from tests.bench import alone, fanout, proc, report, workloads
+from tests.bench.comparison import OURS, Comparison
 from tests.bench.driven import PeersError, unless_it_stands_still
-from tests.bench.figures import Measure, Summary
+from tests.bench.figures import Measure
 from tests.bench.generator import LoadGenerator
 from tests.bench.goals import (
     AMONG_SESSIONS_ROWS,
@@ -32,36 +25,13 @@ from tests.bench.goals import (
     Row,
 )
 from tests.bench.nodes import Nodes
-from tests.bench.peers import IDLE_TTL_S, Peer, find_folder
+from tests.bench.peers import Peer, find_folder
+from tests.bench.turns import ROUNDS, SECONDS, Holder, Progress, Turns, comparison_of
 from tests.bench.watchers import Receiver
 
-ROUNDS = 3
-SECONDS = 1.0
 WARM_S = 0.3
 CLIENTS_OPEN_MAX = 256
 """Our load generator keeps connections for the next round of a row; more are dropped."""
-BRISK_LOCKS_MAX, LONGER = 256, 5
-"""With more at once a peer's cycle takes up to a second: all are measured so many times as long."""
-SESSIONS_SETTLED_S = 10
-"""After so long a service is over the opening of its idle sessions."""
-SESSIONS_GONE_S = IDLE_TTL_S + 5
-"""After so long a service has ended the sessions that were let go: that keeps it busy too."""
-BARE = "bare"
-"""Stands for a service where the machine's own limit is measured."""
-
-Measures = dict[tuple[Load, str], list[Measure]]
-"""By load and service, one for each round."""
-
-
-class Progress:
-    """Says what was done and when, so that a long run can be followed."""
-
-    def __init__(self) -> None:
-        self._began = time.monotonic()
-
-    def say(self, what: str) -> None:
-        """Print one line."""
-        print(f"  {time.monotonic() - self._began:5.0f} s  {what}", flush=True)
 
 
 def require_alike(peers: Sequence[Peer], folder: Path) -> None:
@@ -110,92 +80,14 @@ def compare_loops(
             progress.say(f"{peer.name} is up and warm")
         require_alike(peers, options.folder)
         workloads.fill_keys(generator, nodes)
-        drivers: list[Driver] = [
+        drivers: list[Holder] = [
             Ours(nodes, generator, holder, awaited=options.awaited),
             *(Theirs(peer, progress) for peer in peers),
         ]
         turns = Turns(drivers, options, progress)
         turns.take(plain)
-        turns.take_among_sessions(among)
+        turns.take_among_sessions(among, drivers)
     return [comparison_of(row, turns.measures) for row in rows]
-
-
-class Turns:
-    """Has services take turns, in changing order, and keeps what is measured."""
-
-    def __init__(
-        self, drivers: Sequence[Driver], options: argparse.Namespace, progress: Progress
-    ) -> None:
-        self.measures: Measures = {}
-        self._drivers = drivers
-        self._rounds: int = options.rounds or ROUNDS
-        self._seconds: float = options.seconds or SECONDS
-        self._say = progress.say
-
-    def take(self, loads: Sequence[Load]) -> None:
-        """Measure all rounds of loads without idle sessions: one load on all, then the next."""
-        for number in range(self._rounds if loads else 0):
-            for load in loads:
-                for driver in self._shuffled():
-                    self._measure(driver, load)
-                self._measure_bare(load)
-            self._say(f"round {number + 1} of {self._rounds} done")
-
-    def take_among_sessions(self, loads: Sequence[Load]) -> None:
-        """Measure all rounds of loads among as many idle sessions: all on one, then on the next."""
-        gone_at, last = 0.0, None
-        for number in range(self._rounds if loads else 0):
-            (sessions,) = {load.idle_sessions for load in loads}
-            for driver in self._shuffled():
-                if driver is last:  # or its old sessions would be taken for the new ones
-                    _sleep_until(gone_at)
-                with driver.idle_sessions(sessions):
-                    _sleep_until(max(gone_at, time.monotonic() + SESSIONS_SETTLED_S))
-                    for load in loads:
-                        self._measure(driver, load)
-                gone_at, last = time.monotonic() + SESSIONS_GONE_S, driver
-            self._say(f"round {number + 1} of {self._rounds} among {sessions:,} idle sessions done")
-
-    def _shuffled(self) -> list[Driver]:
-        return random.sample(self._drivers, len(self._drivers))
-
-    def _measure(self, driver: Driver, load: Load) -> None:
-        is_slow = load.subject == "lock" and load.outstanding > BRISK_LOCKS_MAX
-        turn = partial(driver.drive, load, self._seconds * (LONGER if is_slow else 1))
-        others = [pid for other in self._drivers if other is not driver for pid in other.pids]
-        errors = 0
-
-        def counted() -> Measure:
-            nonlocal errors
-            found = turn()
-            errors += found.errors  # a turn that is taken again does not undo them
-            return replace(found, errors=errors)
-
-        found = calm.undisturbed(counted, others, self._say)
-        self.measures.setdefault((load, driver.name), []).append(found)
-
-    def _measure_bare(self, load: Load) -> None:
-        if (load.subject, load.outstanding) == ("watch", machine.RECEIVERS):
-            turn = partial(machine.bare_fanout, max(self._seconds, fanout.SECONDS_MIN))
-            everybody = [pid for driver in self._drivers for pid in driver.pids]
-            limit = calm.undisturbed(turn, everybody, self._say)
-            self.measures.setdefault((load, BARE), []).append(limit)
-
-
-def _sleep_until(moment: float) -> None:
-    time.sleep(max(0.0, moment - time.monotonic()))
-
-
-def comparison_of(row: Row, measures: Measures) -> Comparison:
-    """Return what was measured of the load of `row`."""
-    comparison = Comparison(row)
-    for (load, service), taken in measures.items():
-        if (load, service) == (row.load, BARE):
-            comparison.bare = [figure_of(row, one) for one in taken]
-        elif load == row.load:
-            comparison.figures[service] = [figure_of(row, one) for one in taken]
-            comparison.summaries[service] = Summary.of(taken)
-    return comparison
 
 
 class Ours:
@@ -262,9 +154,6 @@ class Theirs:
     def idle_sessions(self, count: int) -> contextlib.AbstractContextManager[None]:
         """Hold so many sessions meanwhile."""
         return self._peer.idle_sessions(count)
-
-
-Driver = Ours | Theirs
 
 
 def main(options: argparse.Namespace) -> None:

@@ -42,6 +42,7 @@ from tests.bench.load import Generator
 from tests.bench.memory import TREE
 from tests.bench.nodes import Nodes
 from tests.bench.tally import Tally
+from tests.bench.turns import SESSIONS_SETTLED_S, Progress, Turns, comparison_of
 
 
 class Clock:
@@ -66,8 +67,8 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    for module, name in ((against, "time"), (calm, "time"), (calm, "proc")):
-        monkeypatch.setattr(module, name, clock)
+    for name in ("turns.time", "calm.time", "calm.proc"):
+        monkeypatch.setattr(f"tests.bench.{name}", clock)
     return clock
 
 
@@ -94,9 +95,9 @@ class Noting:
         self.held.append((began, self._clock.now))
 
 
-def turns_of(services: list[Noting], rounds: int) -> against.Turns:
+def turns_of(services: list[Noting], rounds: int) -> Turns:
     options = parser().parse_args(["--rounds", str(rounds)])
-    return against.Turns(cast("list[against.Driver]", services), options, against.Progress())
+    return Turns(services, options, Progress())
 
 
 def test_no_turn_begins_while_another_service_clears_up(clock: Clock) -> None:
@@ -150,13 +151,13 @@ def test_what_failed_in_a_turn_that_is_taken_again_is_not_forgotten(clock: Clock
 def test_each_service_is_measured_among_its_own_idle_sessions_and_no_others(clock: Clock) -> None:
     services = [Noting("a", 1, clock), Noting("b", 2, clock)]
     loads = [Load("write", 64, idle_sessions=9), Load("read", 64, idle_sessions=9)]
-    turns_of(services, 20).take_among_sessions(loads)
+    turns_of(services, 20).take_among_sessions(loads, services)
     all_held = [held for service in services for held in service.held]
     for service in services:
         assert len(service.turns) == 40
         for number, (begin, end) in enumerate(service.turns):
             own = service.held[number // 2]
-            assert own[0] + against.SESSIONS_SETTLED_S <= begin < end <= own[1]
+            assert own[0] + SESSIONS_SETTLED_S <= begin < end <= own[1]
             for held in set(all_held) - {own}:
                 assert held[0] >= end or held[1] + peers.IDLE_TTL_S < begin
         for (_, let_go), (opened, _) in itertools.pairwise(service.held):
@@ -169,13 +170,28 @@ def test_a_thousand_locks_at_once_are_measured_longer_for_everybody(clock: Clock
     assert [round(end - begin) for each in services for begin, end in each.turns] == [5] * 4
 
 
+def test_so_they_are_at_the_zookeeper_door(
+    monkeypatch: pytest.MonkeyPatch, clock: Clock, tmp_path: Path
+) -> None:
+    services = {"Door": Noting("zookeeper", 1, clock), "Peer": Noting("zookeeper", 2, clock)}
+    for kind, service in services.items():
+        service.warm_up = Mock()
+        monkeypatch.setattr(zookeeper, kind, Mock(return_value=contextlib.nullcontext(service)))
+    monkeypatch.setattr(zookeeper, "require_alike", Mock())
+    rows = [row for row in zookeeper.LOOP_ROWS if row.load == Load("lock", 1000, 1000)]
+    options = parser().parse_args(["--rounds", "1", "--folder", str(tmp_path)])
+    (found,) = zookeeper.compare_loops(rows, tmp_path, options)
+    assert set(found.figures) == {OURS, "zookeeper"}
+    assert [round(end - begin) for each in services.values() for begin, end in each.turns] == [5, 5]
+
+
 def test_the_bare_fan_out_takes_its_turn_and_is_no_peer(
     monkeypatch: pytest.MonkeyPatch, clock: Clock
 ) -> None:
     monkeypatch.setattr(machine, "bare_fanout", lambda s: clock.sleep(s) or Measure(1, 7, 7))
     turns = turns_of([Noting(OURS, 1, clock, p50_us=10), Noting("peer", 2, clock, p50_us=40)], 2)
     turns.take([FANOUT_ROWS[0].load])
-    found = against.comparison_of(FANOUT_ROWS[0], turns.measures)
+    found = comparison_of(FANOUT_ROWS[0], turns.measures)
     assert (found.bare, found.ratio) == ([7, 7], 0.25)
     assert report.beside_the_limit(found).endswith("ours is 1.43 times that, the goal 2.86")
 

@@ -13,7 +13,7 @@ from typing import Self, cast
 import pytest
 
 from tests.bench import against, peers
-from tests.bench.against import Progress, Theirs
+from tests.bench.against import Theirs
 from tests.bench.alone import restart_s
 from tests.bench.chart import Bar, draw
 from tests.bench.command import parser
@@ -42,6 +42,7 @@ from tests.bench.growth import Step
 from tests.bench.nodes import NotDurableError, Syncs, require_synced
 from tests.bench.peers import Peer
 from tests.bench.proc import Disk, is_gone
+from tests.bench.turns import Progress
 
 
 def test_writes_one_at_a_time_need_two_syncs_each() -> None:

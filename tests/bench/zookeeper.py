@@ -6,12 +6,10 @@ import argparse
 import contextlib
 import logging
 import os
-import random
 import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
@@ -20,16 +18,16 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 from kazoo.retry import KazooRetry
 
-from tests.bench import calm, failover
-from tests.bench.against import Measures, comparison_of, require_alike
+from tests.bench import failover
+from tests.bench.against import Theirs, require_alike
 from tests.bench.comparison import OURS, Comparison
-from tests.bench.driven import Driven, unless_it_stands_still
-from tests.bench.figures import Measure
+from tests.bench.driven import Driven
 from tests.bench.goals import Figure, Load, Row
 from tests.bench.load import STEADY_PAUSE_S
 from tests.bench.nodes import Nodes
 from tests.bench.peers import Peer, find_folder
 from tests.bench.report import print_comparisons, write_results
+from tests.bench.turns import ROUNDS, SECONDS, Progress, Turns, comparison_of
 from tests.bench.workloads import VALUE_BYTES
 
 THEIRS: Final = "zookeeper"
@@ -107,36 +105,28 @@ class Door(Driven):
         self._look()
 
 
-def compare_loops(
-    rows: list[Row], folder: Path, peers: Path, *, rounds: int, seconds: float
-) -> list[Comparison]:
+class OursAtTheDoor:
+    """The door in turns with a peer: it is not forgiven a round in which it answers nothing."""
+
+    name = OURS
+
+    def __init__(self, door: Door) -> None:
+        self.pids = door.pids
+        self.drive = door.drive
+
+
+def compare_loops(rows: list[Row], peers: Path, options: argparse.Namespace) -> list[Comparison]:
     """Return the closed loops of both, interleaved."""
-    measures: Measures = {}
-    loads = list(dict.fromkeys(row.load for row in rows))
-    if not loads:
+    if not rows:
         return []
-    with Peer(THEIRS, peers) as theirs, Door(folder / "loops", peers) as ours:
-        require_alike([theirs], folder)
-        sides: list[tuple[str, Driven]] = [(OURS, ours), (THEIRS, theirs)]
-        for _, side in sides:
-            side.warm_up()
-        for number in range(rounds):
-            for load in loads:
-                random.shuffle(sides)
-                for service, side in sides:
-                    turn = partial(_measured, side, load, seconds)
-                    other = theirs if side is ours else ours
-                    measure = calm.undisturbed(turn, other.pids, print)
-                    measures.setdefault((load, service), []).append(measure)
-            print(f"  round {number + 1} done", flush=True)
-    return [comparison_of(row, measures) for row in rows]
-
-
-def _measured(side: Driven, load: Load, seconds: float) -> Measure:
-    """Return one round. Only the peer is forgiven for answering nothing in it."""
-    if isinstance(side, Door):
-        return side.drive(load, seconds)
-    return unless_it_stands_still(lambda longer: side.drive(load, seconds * longer), print)
+    progress = Progress()
+    with Peer(THEIRS, peers) as theirs, Door(options.folder / "loops", peers) as ours:
+        require_alike([theirs], options.folder)
+        ours.warm_up()
+        theirs.warm_up()
+        turns = Turns([OursAtTheDoor(ours), Theirs(theirs, progress)], options, progress)
+        turns.take(list(dict.fromkeys(row.load for row in rows)))
+    return [comparison_of(row, turns.measures) for row in rows]
 
 
 def compare_outages(
@@ -199,13 +189,12 @@ def outage_of(write: Callable[[], object], end_leader: Callable[[], None]) -> fl
 def main(options: argparse.Namespace) -> None:
     """Compare, print, and write what was found."""
     peers = find_folder()
-    rounds = options.rounds or 3
+    rounds, seconds = options.rounds or ROUNDS, options.seconds or SECONDS
 
     def chosen(rows: list[Row]) -> list[Row]:
         return [row for row in rows if options.only in row.title]
 
-    seconds = options.seconds or 2.0
-    found = compare_loops(chosen(LOOP_ROWS), options.folder, peers, rounds=rounds, seconds=seconds)
+    found = compare_loops(chosen(LOOP_ROWS), peers, options)
     found += compare_outages(chosen(OUTAGE_ROWS), options.folder, peers, rounds=rounds)
     services = [OURS, THEIRS]
     print_comparisons(found, services)
