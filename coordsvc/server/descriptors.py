@@ -21,6 +21,7 @@ HIGH_COPIES: Final = 16
 """For the links to other members, and for the client ports."""
 FEW_FILES: Final = 1_024
 """So many are closed in no time."""
+_STDERR: Final = 2
 
 
 def raise_limit() -> None:
@@ -45,6 +46,13 @@ def left_for_clients() -> int:
     if limit == resource.RLIM_INFINITY:
         return 1 << 30
     return limit - min(RESERVED, limit // 2)
+
+
+def enlarge_table() -> None:
+    """Make room for high copies before there are threads: beside them, Linux takes 20 ms for it."""
+    copy = high_copy(_STDERR)
+    if copy is not None:
+        os.close(copy)
 
 
 def high_copy(descriptor: int) -> int | None:

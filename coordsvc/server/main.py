@@ -105,6 +105,7 @@ def run(settings: Settings, warnings: Sequence[str] = ()) -> int:
         log.warning("settings", notice=warning)
     allocator.give_back_what_is_freed()
     descriptors.raise_limit()
+    descriptors.enlarge_table()
     if not settings.http_tls:
         tls.do_without_system_authorities()
     runner = asyncio.Runner(loop_factory=_loop_factory())

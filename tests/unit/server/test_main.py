@@ -1,12 +1,14 @@
 """One node from start to signal."""
 
 import asyncio
+import fcntl
 import gc
 import os
 import signal
 import socket
 import ssl
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -107,6 +109,23 @@ def test_damage_and_lack_of_room_are_one_line_and_a_code(settings, monkeypatch, 
     monkeypatch.setattr(main, "serve", damaged)
     monkeypatch.setenv("SSL_CERT_FILE", "")  # to have it put back
     assert main.run(settings) == main.EXIT_FATAL
+
+
+def test_the_table_of_descriptors_is_enlarged_before_a_node_has_threads(settings, monkeypatch):
+    copies = []
+
+    async def serve(_settings, _log):
+        assert not Path(f"/proc/self/fd/{copies[0]}").exists()
+        return len(copies)
+
+    def high_copy(low):
+        copies.append(fcntl.fcntl(low, fcntl.F_DUPFD, 500))
+        return copies[-1]
+
+    monkeypatch.setattr(main.descriptors, "high_copy", high_copy)
+    monkeypatch.setattr(main, "serve", serve)
+    monkeypatch.setenv("SSL_CERT_FILE", "")  # to have it put back
+    assert main.run(settings) == 1
 
 
 @pytest.mark.parametrize("http_tls", [False, True])
