@@ -70,6 +70,10 @@ class PeerTls:
             return None
         return self._contexts().dials
 
+    def linked(self, peer: NodeId) -> None:
+        """Forget a refusal: `peer` has called first, and may take TLS when that link is over."""
+        self._declined.discard(peer)
+
     def failed(self, peer: NodeId, error: Exception | None) -> str | None:
         """Take note that a call over TLS came to nothing; return what is to be said about it.
 

@@ -1,8 +1,9 @@
 """Links to the other replicas: one connection per pair, dialled by the smaller name.
 
 A link that breaks is dialled again with growing patience; names are resolved anew each time,
-because a member that moved has a new address. The larger name dials too when there is no link
-for a while: the other may not know yet where it is. Links come and go with the membership.
+because a member that moved has a new address. The larger name dials too: once at its start, when
+the other's patience may have grown long, and when there is no link for a while, as the other may
+not know yet where it is. Links come and go with the membership.
 """
 
 from __future__ import annotations
@@ -145,6 +146,8 @@ class PeerLinks:
         """Forget why it was refused, or somebody without a name: it would be news again."""
         known = self._refusals.items()
         self._refusals = {why: who for why, who in known if who is not None and who != peer}
+        if self.tls is not None:
+            self.tls.linked(peer)
 
     def round_trip_s(self, peer: NodeId) -> float | None:
         """Return how long a round trip to `peer` takes; None if there is none, or nobody knows."""
@@ -169,21 +172,25 @@ class PeerLinks:
         pause = DIAL_PAUSE_S_MIN
         attempt = 0
         while True:
-            if larger:
-                await self._until_missed(peer)
-            if peer not in self.links:
+            link = self.links.get(peer)
+            is_ours = link is None
+            if is_ours:
                 link = await self._dial(peer, attempt)
                 attempt += 1
-                if link is not None:
-                    await link.ended
-                    if link.turned_away:
-                        pause = TURNED_AWAY_PAUSE_S
-                    elif link.stood:
-                        pause, attempt = DIAL_PAUSE_S_MIN, attempt - 1
-                    elif link.secure and not link.ended_here:
-                        self._not_over_tls(peer, None)
+            if link is not None:
+                await asyncio.shield(link.ended)  # the link may outlast this task
+                if link.turned_away:
+                    pause = TURNED_AWAY_PAUSE_S
+                elif link.stood:
+                    pause = DIAL_PAUSE_S_MIN
+                    if is_ours:
+                        attempt -= 1  # that address again
+                elif link.secure and not link.ended_here:
+                    self._not_over_tls(peer, None)
             await asyncio.sleep(pause)
             pause = min(pause * 2, DIAL_PAUSE_S_MAX)
+            if larger:
+                await self._until_missed(peer)
 
     async def _until_missed(self, peer: NodeId) -> None:
         """Return when there has been no link to `peer` for a while."""
@@ -329,7 +336,7 @@ class PeerSocket(asyncio.Protocol):
         peer = self._peer
         if peer is None:
             peer = conversation.peer
-            if peer is None or self._is_double(peer):
+            if peer is None or self._is_double(peer) or self._gives_way(peer):
                 return
             self._up(peer)
         replica = links.driver.replica
@@ -367,6 +374,17 @@ class PeerSocket(asyncio.Protocol):
             " there, that is a copy of its data folder in use: stop that one",
         )
         self.close()
+        return True
+
+    def _gives_way(self, peer: NodeId) -> bool:
+        """End our call if that of a smaller name has crossed it; tell whether it is so.
+
+        Else each side would keep the link that came up last there, and close the other's.
+        """
+        links = self._links
+        if self._dialled is None or peer not in links.links or links.identity.node < peer:
+            return False
+        self.abort()
         return True
 
     def _up(self, peer: NodeId) -> None:

@@ -124,6 +124,7 @@ SUBJECTS: dict[str, tuple[Action, str]] = {
     "sessions": (memory.sessions, "10,000 idle sessions: memory, cost while writing"),
     "failover": (failover.main, "outage of writes when the leader is killed, or falls silent"),
     "crowds": (crowds.main, "that outage among many clients, who write, idle or watch"),
+    "quorum": (start.quorum, "a second node comes back to one that was left alone"),
     "restart": (start.restart, "all three restarted with 100,000 nodes"),
     "memory": (memory.nodes, "idle memory; memory per node of 100 bytes"),
     "start": (start.start, "from exec to the first write"),

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import argparse
+import random
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
@@ -18,6 +19,8 @@ from tests.bench.workloads import fill, fill_keys
 WITHIN_S = 120.0
 SETTLE_S = 4.0
 """After filling, before all are killed: what a service does in quiet, it has done."""
+ALONE_S = (2.0, 3.0)
+"""So long a node is left without the others: at random, not to fall in with its attempts."""
 KEY = "/bench/key000007"
 
 
@@ -65,18 +68,49 @@ def restart_time(nodes: Nodes, generator: LoadGenerator) -> tuple[float, float]:
     return time_to_write(nodes, generator, expect=last)
 
 
+def return_time(nodes: Nodes, generator: LoadGenerator, *, stays: str, returns: str) -> float:
+    """Leave one node alone; return seconds from the exec of a second one until a write."""
+    (third,) = set(nodes.nodes) - {stays, returns}
+    nodes.kill(returns)
+    nodes.kill(third)
+    time.sleep(random.uniform(*ALONE_S))
+    began = time.time()
+    nodes.restart(returns)
+    answer = generator.run("once", addresses=nodes.addresses, within_s=WITHIN_S, expect=KEY)
+    nodes.restart(third)
+    nodes.leader()
+    return cast("float", answer["at"]) - began
+
+
+def _seconds(found: Sequence[float]) -> str:
+    return f"{median(found):.2f} s ({min(found):.2f} to {max(found):.2f})"
+
+
 def _print(what: str, found: list[tuple[float, float]]) -> None:
     writes, ready = zip(*found, strict=True)
     print(
-        f"{what}: first write accepted after {median(writes):.2f} s"
-        f" ({min(writes):.2f} to {max(writes):.2f}), all three ready after {median(ready):.2f} s"
-        f" ({min(ready):.2f} to {max(ready):.2f}), {len(found)} rounds"
+        f"{what}: first write accepted after {_seconds(writes)},"
+        f" all three ready after {_seconds(ready)}, {len(found)} rounds"
     )
 
 
 def start(options: argparse.Namespace) -> None:
     """Print how long fresh nodes take from exec to service."""
     _print("start", start_times(options.folder, options.rounds or 5))
+
+
+def quorum(options: argparse.Namespace) -> None:
+    """Print how soon a node that starts gives a lone one its majority back."""
+    with Nodes(options.folder / "quorum") as nodes, LoadGenerator() as generator:
+        fill_keys(generator, nodes)
+        generator.run("drop_clients")
+        first, _, last = nodes.nodes
+        for stays, returns in ((first, last), (last, first)):  # who dials depends on the names
+            found = [
+                return_time(nodes, generator, stays=stays, returns=returns)
+                for _ in range(options.rounds or 5)
+            ]
+            print(f"{returns} comes back to {stays}: first write accepted after {_seconds(found)}")
 
 
 def restart(options: argparse.Namespace) -> None:

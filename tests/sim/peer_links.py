@@ -55,7 +55,7 @@ class Owner(Protocol):
 class PeerLinks:
     """All links of one server: one per pair, dialled by the smaller name.
 
-    The larger name dials too when there is no link for a while.
+    The larger name dials too: at its start, and when there is no link for a while.
     """
 
     def __init__(self, owner: Owner) -> None:
@@ -64,6 +64,8 @@ class PeerLinks:
         self.links: dict[NodeId, PeerLink] = {}
         self._pause: dict[NodeId, Micros] = {}
         """Whom this side dials, and how long it waits before the next attempt."""
+        self.called_by: set[NodeId] = set()
+        """Whom this side does not dial until the link that the other has made is over."""
 
     def others(self) -> list[NodeId]:
         """Return the other members; those it was told of at the start while it knows none."""
@@ -79,10 +81,7 @@ class PeerLinks:
         for peer in others:
             if peer not in self._pause:
                 self._pause[peer] = DIAL_PAUSE_MIN
-                if self.owner.name < peer:
-                    self._dial(peer)
-                else:
-                    self._dial_later(peer)
+                self._dial(peer)
 
     def members_changed(self) -> None:
         """Dial who has come; close the links to those who are not wanted any more."""
@@ -126,7 +125,7 @@ class PeerLinks:
         if peer not in self._pause:
             return
         if peer in self.links:
-            self._dial_later(peer)
+            self.called_by.add(peer)
             return
         link = PeerLink(self, peer)
         link.stream = owner.network.connect(
@@ -144,7 +143,8 @@ class PeerLinks:
         self.owner.process.after(pause, lambda: self._dial(peer))
 
     def ended(self, peer: NodeId, *, was_open: bool) -> None:
-        """Dial again: a link that this side dialled is over. For the links."""
+        """Dial again: a link that this side dialled, or waited for, is over. For the links."""
+        self.called_by.discard(peer)
         if was_open and peer in self._pause and self.owner.name < peer:
             self._pause[peer] = DIAL_PAUSE_MIN
             self._dial(peer)
@@ -211,6 +211,9 @@ class PeerLink:
 
     def _up(self, peer: NodeId) -> None:
         links = self._links
+        if self._dialled is not None and peer in links.links and links.owner.name > peer:
+            self.close()  # of two calls that cross, that of the smaller name stays
+            return
         self._peer = peer
         if self._dialled is None:
             self.write(self._conversation.greeting(peer))
@@ -232,6 +235,8 @@ class PeerLink:
             links.owner.schedule()
         if self._dialled is not None:
             links.ended(self._dialled, was_open=self._open and self._wanted)
+        elif peer is not None and peer in links.called_by and peer not in links.links:
+            links.ended(peer, was_open=self._wanted)
 
     def write(self, data: bytes) -> None:
         """Send bytes."""

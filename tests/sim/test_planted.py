@@ -175,16 +175,19 @@ PLANTED: Final = (
 )
 
 LAST_FOUND_BY: Final[dict[Plant, int]] = {
-    plants.acknowledged_before_the_sync: 134,
-    plants.vote_not_kept: 13,
-    plants.read_before_the_term_has_committed: 38,
+    plants.acknowledged_before_the_sync: 25,
+    plants.vote_not_kept: 9,
+    plants.read_before_the_term_has_committed: 49,
+    plants.read_without_a_quorum: 43,
+    plants.read_under_a_lease_nobody_gave: 43,
+    plants.number_of_a_name_used_again: 42,
     plants.token_used_again: 40,
     plants.lease_counted_from_the_last_copy: 60,
     plants.session_of_a_read_not_named: 85,
     plants.learner_counted: 20,
     plants.failed_sync_believed: 27,
     plants.log_dropped_before_the_snapshot_is_there: 12,
-    plants.member_with_an_empty_folder_votes: 67,
+    plants.member_with_an_empty_folder_votes: 57,
 }
 """Seeds to try first, as `-s` prints them. One that is out of date only costs the search."""
 

@@ -128,14 +128,19 @@ class Listening(SilentLogger):
 class Stranger:
     """A peer by hand."""
 
+    def __init__(self, reader, writer):
+        self.reader, self.writer = reader, writer
+
     @classmethod
     async def dial(cls, end, name, cluster="one", place=""):
-        self = cls()
-        self.reader, self.writer = await asyncio.open_connection("127.0.0.1", end.port)
+        self = cls(*await asyncio.open_connection("127.0.0.1", end.port))
+        self.greet(end, name, cluster, place)
+        return self
+
+    def greet(self, end, name, cluster="one", place=""):
         identity = PeerIdentity(cluster, name)
         gate = FakeGate(name, {end.name}, place)
         self.writer.write(PeerConversation(identity, gate, end.name).greeting(end.name))
-        return self
 
     def say(self, number):
         self.writer.write(codec.encode(Heartbeat(number, 0, 0), EntryEncoder()))

@@ -71,6 +71,7 @@ def ports():
 async def linked(ports, **tls):
     """Have a dial b, each with its own way to speak TLS."""
     ends = [End(name, ports, tls=tls[name], log=Listening()) for name in "ab"]
+    ends[1].book.places["a"] = []
     for end in reversed(ends):
         await end.start()
     yield ends
@@ -138,10 +139,7 @@ async def test_a_link_that_takes_nothing_more_is_broken_off(place, ports):
     ],
 )
 @on_uvloop
-async def test_each_step_of_a_change_is_linked_with_the_next(
-    place, ports, monkeypatch, dials, accepts, secure
-):
-    monkeypatch.setattr(peers, "LARGER_DIALS_AFTER_S", 60)
+async def test_each_step_of_a_change_is_linked_with_the_next(place, ports, dials, accepts, secure):
     ways = {"none": None, "optional": place.tls(required=False), "required": place.tls()}
     async with linked(ports, a=ways[dials], b=ways[accepts]) as (a, b):
         await a.until(lambda: a.told)
@@ -158,10 +156,20 @@ async def test_a_link_in_the_clear_that_breaks_is_tried_over_tls_again(place, po
         await a.until(lambda: a.told)
         await finish(b)
         again = End("b", ports, tls=place.tls(), log=Listening())
+        again.book.places["a"] = []
         await again.start()
         await a.until(lambda: len(made(a)) == 2)
         assert made(a) == [False, True]
         await finish(again)
+
+
+@on_uvloop
+async def test_so_is_one_that_the_other_made_after_it_had_declined(place, ports):
+    optional = place.tls(required=False)
+    optional.failed("a", ssl.SSLError())
+    async with linked(ports, a=None, b=optional) as (_, b):
+        await b.until(lambda: b.told)
+        assert optional.context_for("a") is not None
 
 
 @on_uvloop

@@ -26,6 +26,7 @@ def ports():
 @pytest.fixture
 async def pair(ports):
     ends = End("a", ports), End("b", ports)
+    ends[1].book.places["a"] = []  # so that no calls cross
     for end in ends:
         await end.start()
     for end in ends:
@@ -127,6 +128,78 @@ async def test_who_is_linked_when_his_call_is_taken_hangs_up(pair):
     await a.until(lambda: not a.links.strangers)
     assert a.told == [("made", "b")]
     assert b.told == [("made", "a")]
+
+
+@pytest.fixture
+async def called_by_the_larger(ports, monkeypatch):
+    """A pair whose link b has made, and will not make again."""
+    monkeypatch.setattr(module, "DIAL_PAUSE_S_MAX", 60)
+    a, b = End("a", ports), End("b", ports)
+    places, a.book.places["b"] = a.book.places["b"], []
+    await a.start()
+    await b.start()
+    await b.until(lambda: b.told)
+    a.book.places["b"] = places
+    yield a, b
+    await finish(a, b)
+
+
+async def test_the_larger_name_does_not_wait_to_be_called_when_it_starts(called_by_the_larger):
+    a, b = called_by_the_larger
+    assert (a.told, b.told) == ([("made", "b")], [("made", "a")])
+
+
+async def test_the_smaller_name_mends_that_link_as_soon_as_its_own(
+    called_by_the_larger, monkeypatch
+):
+    a, b = called_by_the_larger
+    sleep, pauses = asyncio.sleep, []
+
+    async def noted(seconds):
+        if asyncio.current_task() is a.links._dialling["b"]:
+            pauses.append(seconds)
+        await sleep(seconds)
+
+    monkeypatch.setattr(asyncio, "sleep", noted)
+    await sleep(0.2)
+    b.links.links["a"].close()
+    await a.until(lambda: len(a.told) == 3)
+    assert set(pauses) <= {module.DIAL_PAUSE_S_MIN}, "its patience grew while the link stood"
+
+
+async def test_a_link_is_mended_that_outlasted_a_membership_without_its_peer(pair):
+    a, b = pair
+    places = a.book.places.pop("b")
+    a.links.members_changed()
+    a.book.places["b"] = places
+    a.links.members_changed()
+    await asyncio.sleep(0)
+    b.links.links["a"].close()
+    await a.until(lambda: a.told[1:] == [("lost", "b"), ("made", "b")])
+
+
+@pytest.mark.parametrize(("name", "other"), ["ab", "ba"])
+async def test_of_two_calls_that_cross_both_sides_keep_that_of_the_smaller_name(ports, name, other):
+    calls = asyncio.Queue()
+    server = await asyncio.start_server(
+        lambda *streams: calls.put_nowait(Stranger(*streams)), "127.0.0.1", ports[other]
+    )
+    end = End(name, ports)
+    await end.start()
+    async with asyncio.timeout(5):
+        own = await calls.get()
+        await own.reader.read(1)
+    by_caller = {name: own, other: await Stranger.dial(end, other)}
+    await end.until(lambda: end.told)
+    own.greet(end, other)
+    await by_caller["b"].closed()
+    by_caller["a"].say(7)
+    await end.until(lambda: end.told[-1] == (other, Heartbeat(7, 0, 0)))
+    assert ("lost", other) not in end.told
+    server.close()
+    for each in by_caller.values():
+        each.writer.close()
+    await finish(end)
 
 
 async def test_a_newer_link_takes_the_place_of_an_old_one_without_a_word_of_loss(ports):
@@ -312,6 +385,7 @@ async def test_strangers_are_few_and_keep_no_member_out(ports, monkeypatch):
 async def test_a_link_outlives_the_patience_for_greetings(ports, monkeypatch):
     monkeypatch.setattr(module, "GREETING_S", 0.05)
     ends = End("a", ports), End("b", ports)
+    ends[1].book.places["a"] = []
     for end in ends:
         await end.start()
     await ends[0].until(lambda: ends[0].told)
