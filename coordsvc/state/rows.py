@@ -6,10 +6,11 @@ row back raises ValueError, TypeError or IndexError if it is not of this layout.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from coordsvc.base.ids import Index, SessionId
 from coordsvc.base.values import Value
+from coordsvc.base.vocabulary import messages
 from coordsvc.state.acl import Acl, acl_of
 from coordsvc.state.events import Event, Stat
 from coordsvc.state.locks import Claim, Lock
@@ -20,6 +21,7 @@ from coordsvc.state.znode import Znode
 NODE_FIELDS_1: Final = 13
 """Of a node's row in version 1 of the state; an ACL follows."""
 EVENT_FIELDS_1: Final = 5
+_STAT_TYPES: Final = (int,) * len(messages.STAT_FIELDS)
 
 
 def node_row(path: str, node: Znode) -> Row:
@@ -175,13 +177,9 @@ def event_from(row: list[object]) -> Event:
 
 
 def _stat_from(numbers: list[object]) -> Stat:
-    czxid, mzxid, pzxid, ctime, mtime, version, cversion, aversion, owner, *rest = numbers
-    data_bytes, children, kind, ttl_ms = rest
-    return (
-        *(as_int(czxid), as_int(mzxid), as_int(pzxid), as_int(ctime), as_int(mtime)),
-        *(as_int(version), as_int(cversion), as_int(aversion), as_int(owner)),
-        *(as_int(data_bytes), as_int(children), as_int(kind), as_int(ttl_ms)),
-    )
+    if tuple(map(type, numbers)) != _STAT_TYPES:
+        raise TypeError("the numbers of a node were expected")
+    return cast("Stat", tuple(numbers))
 
 
 def _acl_from(row: list[object], at: int) -> Acl | None:

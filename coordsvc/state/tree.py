@@ -269,14 +269,16 @@ class Tree:
 
         """
         self.nodes = NodeTable(rows)
-        above, parent = "", rows[paths.ROOT]
+        above: str | None = None
+        siblings: dict[str, None] = {}
         for path in rows:
-            if path != paths.ROOT:
-                if (name := paths.parent_of(path)) != above:  # siblings often follow each other
-                    above, parent = name, rows[name]
-                if parent.children is None:
-                    parent.children = {}
-                parent.children[path] = None
+            before, _, name = path.rpartition("/")  # `parent_of` takes three times as long
+            if not (name or before):  # the root
+                continue
+            if before != above:  # siblings often follow each other
+                above, parent = before, rows[before or paths.ROOT]
+                siblings = parent.children = parent.children or {}
+            siblings[path] = None
 
     def add(self, turn: Turn, path: str, node: Znode) -> None:
         """Put a node where none was, as if it had always been there: its parent's numbers stay."""

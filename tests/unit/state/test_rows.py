@@ -75,6 +75,12 @@ def test_an_event_comes_back_equal():
         assert rows.event_from(through_bytes(rows.event_row(event))) == event
 
 
+@pytest.mark.parametrize("stat", [[1] * 12, [1] * 14, [1] * 12 + [True], ["1"] + [1] * 12])
+def test_an_event_with_other_than_the_numbers_of_a_node_is_refused(stat):
+    with pytest.raises(TypeError):
+        rows.event_from([1, "/a", 5, stat, None, None])
+
+
 @pytest.mark.parametrize(
     ("read", "value"),
     [
