@@ -379,7 +379,9 @@ class PeerSocket(asyncio.Protocol):
     def _gives_way(self, peer: NodeId) -> bool:
         """End our call if that of a smaller name has crossed it; tell whether it is so.
 
-        Else each side would keep the link that came up last there, and close the other's.
+        Else each side would keep the link that came up last there, and close the other's. That
+        still happens if it is answered before it hears our call, which it takes for that of a
+        restart: then it calls again after its shortest pause.
         """
         links = self._links
         if self._dialled is None or peer not in links.links or links.identity.node < peer:
