@@ -124,6 +124,7 @@ def test_a_record_that_ends_before_the_snapshot_is_not_decoded():
     [
         ([record(1, 1, 1)], 5, 2),  # the log ends before the snapshot
         ([record(1, 1, 1, 1, 1, 1, 1)], 5, 2),  # its entry there is another one
+        ([record(1, 1, 1, 1, 1, 1, 1), record(2, 2)], 5, 1),  # it reached that far, and was cut
     ],
 )
 def test_a_log_that_does_not_reach_an_installed_snapshot_counts_for_nothing(records, index, term):

@@ -7,6 +7,7 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, messages, ops
 from coordsvc.state.tree import Tree
 from coordsvc.state.turn import Turn
+from coordsvc.state.znode import Znode
 
 
 def stat_of(machine_or_tree, path):
@@ -301,3 +302,10 @@ class TreeMatchesAModel(RuleBasedStateMachine):
 
 TestTreeMatchesAModel = TreeMatchesAModel.TestCase
 TestTreeMatchesAModel.settings = settings(max_examples=40, stateful_step_count=30, deadline=None)
+
+
+def test_loaded_nodes_are_the_children_of_their_parents_in_whatever_order_they_come():
+    rows = {path: Znode(None, 1, 1) for path in ("/a/x", "/b", "/", "/a/y", "/a")}
+    Tree().load(rows)
+    children = {path: list(node.children) for path, node in rows.items() if node.children}
+    assert children == {"/": ["/b", "/a"], "/a": ["/a/x", "/a/y"]}
