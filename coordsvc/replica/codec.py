@@ -191,12 +191,12 @@ def rebuild_log(
     that snapshot and resetting the log, and nothing of such a log counts (thesis 5.1).
 
     Raises:
-        CorruptData: records leave a gap, or one that is needed does not hold what it says.
+        CorruptData: records leave a gap, or one does not hold what it says.
 
     """
     if not records:
         return []
-    base, log = _joined(records, snapshot_index)
+    base, log = _joined(records)
     if base > snapshot_index:
         raise CorruptData(
             f"the log starts at entry {base + 1}, the snapshot ends at"
@@ -208,8 +208,8 @@ def rebuild_log(
     return log[held:]
 
 
-def _joined(records: list[tuple[Index, Index, bytes]], needed: Index) -> tuple[Index, list[Entry]]:
-    """Return the index before the first entry, and the entries: all from `needed` on at least.
+def _joined(records: list[tuple[Index, Index, bytes]]) -> tuple[Index, list[Entry]]:
+    """Return the index before the first entry that the records add up to, and the entries.
 
     A later record replaces everything from its first entry on. That may be more than the records
     before it hold: the segment where the rest stood can have been dropped since.
@@ -219,9 +219,6 @@ def _joined(records: list[tuple[Index, Index, bytes]], needed: Index) -> tuple[I
     for first, last, payload in records:
         if first > base + len(log) + 1:
             raise CorruptData(f"the log jumps from entry {base + len(log)} to {first}")
-        if last < needed:  # that may be a whole segment: not to decode it saves a start 30 ms
-            base, log = last, []
-            continue
         try:
             entries = decode_entries(payload)
         except ValueError as error:

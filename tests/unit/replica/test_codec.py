@@ -114,11 +114,6 @@ def test_what_a_record_replaces_may_have_begun_in_a_segment_that_was_dropped():
         rebuild_log(records, 8, 1)
 
 
-def test_a_record_that_ends_before_the_snapshot_is_not_decoded():
-    log = rebuild_log([(1, 2, b"\xc1"), record(3, 1, 2)], 3, 1)
-    assert [entry[0] for entry in log] == [2]
-
-
 @pytest.mark.parametrize(
     ("records", "index", "term"),
     [
@@ -136,7 +131,7 @@ def test_a_log_that_does_not_reach_an_installed_snapshot_counts_for_nothing(reco
     [
         ([record(7, 1)], "missing"),
         ([record(1, 1), record(3, 1)], "jumps"),
-        ([(1, 2, b"\xc1")], "unreadable"),
+        ([(1, 1, b"\xc1")], "unreadable"),
         ([(1, 3, EntryEncoder().encode(entries(1)))], "holds 1"),
     ],
 )
