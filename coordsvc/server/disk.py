@@ -199,12 +199,12 @@ class LogWriter:
             try:
                 do()
             except DiskFull:
-                segments = self._wal.segments
+                taken = self._wal.bytes_on_disk
                 for job in (*rest, *self._jobs.copy()):
                     if not isinstance(job, Write):
                         self._wal.drop_before(job if isinstance(job, int) else job.index)
                 self._wal.remove_dropped()  # no chore is done while this waits
-                if self._wal.segments == segments and self._stop.wait(FULL_PAUSE_S):
+                if self._wal.bytes_on_disk == taken and self._stop.wait(FULL_PAUSE_S):
                     raise Fatal("stopped while the disk was full") from None
             else:
                 return
@@ -239,11 +239,10 @@ class LogWriter:
 
     def _do_chore(self) -> None:
         try:
-            if self._wal.has_dropped:
-                self._wal.remove_next()
-            else:
-                self._wal.prepare_next()
+            self._wal.remove_next()
+            self._wal.prepare_next()  # not afterwards: to remove a long log takes seconds
         except DiskFull:
+            self._wal.remove_dropped()
             # The present segment may have room for much: its writes must not wait for more.
             self._chores_from = _now() + FULL_PAUSE_S
 

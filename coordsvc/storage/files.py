@@ -1,6 +1,6 @@
 """Files: the few file operations the log and the snapshots rely on, and their promises.
 
-The real ones are in `OsFiles`; a simulated disk implements the same two protocols and breaks
+The real ones are in `OsFiles`; a simulated disk implements the same protocols and breaks
 every promise that is not written here.
 """
 
@@ -60,6 +60,20 @@ class File(Protocol):
         """Release the file. Makes nothing durable."""
 
 
+class Remains(Protocol):
+    """The room of a file that has gone for good. To give it back never fails; a crash frees it."""
+
+    @property
+    def size(self) -> int:
+        """How many bytes of it are still taken; at 0 it is closed."""
+
+    def free_piece(self) -> None:
+        """Give back so little that the syncs of other files hardly wait."""
+
+    def close(self) -> None:
+        """Give all the rest back."""
+
+
 class Files(Protocol):
     """One flat folder. A created, renamed or removed name is durable only after `sync_names`."""
 
@@ -74,6 +88,9 @@ class Files(Protocol):
 
     def remove(self, name: str) -> None:
         """Remove a file."""
+
+    def unlink(self, name: str) -> Remains | None:
+        """Remove a file and sync the names; return its room, if that is left to be given back."""
 
     def sync_names(self) -> None:
         """Return when all names created, renamed and removed so far are durable."""

@@ -136,6 +136,11 @@ class OsFiles:
         with _translated("remove", self.place_of(name)):
             shrinking.remove(self._folder / name, self.sync_names)
 
+    def unlink(self, name: str) -> shrinking.OsRemains | None:
+        """Remove a file and sync the names; return its room, if that is left to be given back."""
+        with _translated("remove", self.place_of(name)):
+            return shrinking.unlink(self._folder / name, self.sync_names)
+
     def sync_names(self) -> None:
         """Return when all names created, renamed and removed so far are durable."""
         with _translated("fsync", str(self._folder), room_matters=False):

@@ -1,7 +1,7 @@
 """A large file that was removed gives its room back in pieces.
 
-While a file system frees blocks, and tells the device of them, the syncs of other files wait:
-60 ms for 160 MiB at once on ext4 with `discard`, 1.5 ms for each piece.
+While a file system frees blocks, and tells the device of them, the syncs of other files wait: on
+ext4 with `discard` for up to a millisecond a MiB, and for each node that shares the disk.
 """
 
 from __future__ import annotations
@@ -19,47 +19,97 @@ from typing import Final
 from coordsvc.base import limits
 
 SMALL_BYTES_MAX: Final = limits.SEGMENT_BYTES
-"""So much goes at once: writes may wait for the removal of a segment, and each piece is a sync."""
-PIECE_BYTES: Final = 4 * limits.MIB
-PATIENCE_S: Final = 1.0
-"""After this the rest goes at once: the transfer of a snapshot may wait, and would be given up."""
+"""So much `remove` frees at once: writes may wait for a segment to go, and each piece is a sync."""
+PIECE_BYTES: Final = limits.MIB
+PATIENCE_S: Final = 2.0
+"""How long `remove` may take: the transfer of a snapshot may wait, and would be given up."""
 
 
-def remove(path: Path, sync_names: Callable[[], None]) -> None:
-    """Remove a file; whoever has it open, or under another name, keeps all of it.
+class OsRemains:
+    """What is left of a removed file, by its descriptor. See `files.Remains` for the promises."""
+
+    __slots__ = ("_descriptor", "size")
+
+    def __init__(self, descriptor: int, size: int) -> None:
+        self._descriptor = descriptor
+        self.size = size
+
+    def free_piece(self) -> None:
+        """Give a piece of the room back, and with the last one close."""
+        self.cut(self.size - PIECE_BYTES)
+
+    def cut(self, size: int) -> None:
+        """Give back all but `size` bytes; all, if the system refuses that."""
+        if size > 0:
+            with suppress(OSError):
+                os.ftruncate(self._descriptor, size)
+                os.fdatasync(self._descriptor)  # or a journal would free many with one commit
+                self.size = size
+                return
+        self.close()
+
+    def close(self) -> None:
+        """Give all the rest back."""
+        if self.size:
+            self.size = 0
+            with suppress(OSError):  # it is closed all the same, and nothing in it matters
+                os.close(self._descriptor)
+
+
+def unlink(path: Path, sync_names: Callable[[], None]) -> OsRemains | None:
+    """Remove a file for good; return its remains, unless it is small or somebody can still read it.
+
+    Whoever has it open, or under another name, keeps all of it.
 
     Raises:
         OSError: it was not removed.
 
     """
-    descriptor = _open_if_large(path)
+    descriptor = _open_if_larger(path, PIECE_BYTES)
+    if descriptor is not None:
+        return _unlink_open(path, descriptor, sync_names)
+    path.unlink()
+    sync_names()
+    return None
+
+
+def remove(path: Path, sync_names: Callable[[], None]) -> None:
+    """Remove a file, and free its room; on a slow disk the pieces are as large as patience wants.
+
+    Raises:
+        OSError: it was not removed.
+
+    """
+    descriptor = _open_if_larger(path, SMALL_BYTES_MAX)
     if descriptor is None:
         path.unlink()
-        return
-    try:
-        path.unlink()
-        sync_names()  # or a crash could bring its name back, with a part of its bytes
-        with suppress(OSError):  # then the rest goes at once, when it is closed
-            _shrink(descriptor)
-    finally:
-        os.close(descriptor)
+    elif remains := _unlink_open(path, descriptor, sync_names):
+        whole, until = remains.size, time.monotonic() + PATIENCE_S
+        while remains.size:
+            on_time = int(whole * (until - time.monotonic()) / PATIENCE_S)
+            remains.cut(min(remains.size - PIECE_BYTES, on_time))
 
 
-def _open_if_large(path: Path) -> int | None:
+def _open_if_larger(path: Path, size: int) -> int | None:
     with suppress(OSError):
-        if path.lstat().st_size > SMALL_BYTES_MAX:
+        if path.lstat().st_size > size:
             return os.open(path, os.O_RDWR | os.O_CLOEXEC)
     return None
 
 
-def _shrink(descriptor: int) -> None:
-    status, until = os.fstat(descriptor), time.monotonic() + PATIENCE_S
-    if status.st_nlink == 0 and _is_only_opener(descriptor):
-        for size in reversed(range(0, status.st_size, PIECE_BYTES)):
-            os.ftruncate(descriptor, size)
-            os.fdatasync(descriptor)  # or a journal would free many pieces with one commit
-            if time.monotonic() >= until:
-                return
+def _unlink_open(path: Path, descriptor: int, sync_names: Callable[[], None]) -> OsRemains | None:
+    remains = None
+    try:
+        path.unlink()
+        sync_names()  # or a crash could bring its name back, with a part of its bytes
+        with suppress(OSError):  # then all of it goes at once, when it is closed
+            status = os.fstat(descriptor)
+            if status.st_size and status.st_nlink == 0 and _is_only_opener(descriptor):
+                remains = OsRemains(descriptor, status.st_size)
+    finally:
+        if remains is None:
+            os.close(descriptor)
+    return remains
 
 
 def _is_only_opener(descriptor: int) -> bool:

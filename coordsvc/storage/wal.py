@@ -10,7 +10,7 @@ from typing import Final
 from coordsvc.base import limits
 from coordsvc.base.errors import DiskFailed, DiskFull
 from coordsvc.storage import framing, segment
-from coordsvc.storage.files import Files
+from coordsvc.storage.files import Files, Remains
 from coordsvc.storage.recovery import RecoveredLog, recover
 from coordsvc.storage.segment import Active, Sealed, SegmentHeader
 from coordsvc.storage.spare import NAME as SPARE_NAME
@@ -50,6 +50,8 @@ class WriteAheadLog:
         self._sealed = sealed
         self._dropped_through = 0
         """Segments up to this number are of no use any more."""
+        self._remains: Remains | None = None
+        """Of the one that was removed last, while they take room."""
         self._state = recovered.state
         self._last_index = recovered.last_index
         self._failed = False
@@ -127,7 +129,9 @@ class WriteAheadLog:
     @property
     def bytes_on_disk(self) -> int:
         """What the segments take on disk, unused room included, the spare one not."""
-        return sum(each.size for each in self._sealed) + self._active.size
+        remains = self._remains  # another thread may be freeing them
+        removed = 0 if remains is None else remains.size
+        return removed + sum(each.size for each in self._sealed) + self._active.size
 
     @property
     def bytes_unsynced(self) -> int:
@@ -174,7 +178,7 @@ class WriteAheadLog:
     def write(self) -> int:
         """Write what was gathered; return the descriptor that somebody else is to sync.
 
-        Until that sync is reported by `synced` only `prepare_next` and `remove_next` may be called.
+        Until that sync is reported by `synced` nothing may be called but to prepare and to remove.
         """
         if self._failed:
             raise DiskFailed(_REFUSAL)
@@ -228,26 +232,33 @@ class WriteAheadLog:
 
     @property
     def has_dropped(self) -> bool:
-        """Whether there are files of segments that were given up."""
+        """Whether segments that were given up still take room."""
         # A slice: another thread may be removing the last one.
-        return any(each.number <= self._dropped_through for each in self._sealed[:1])
+        is_named = any(each.number <= self._dropped_through for each in self._sealed[:1])
+        return is_named or self._remains is not None
 
     def remove_next(self) -> None:
-        """Remove the oldest segment if it was given up; durably, so that a crash leaves no gap.
+        """Do a small piece of removing what was given up.
 
-        Like `prepare_next` it does not touch the segment that is being written.
+        The oldest segment loses its name, durably, so that a crash leaves no gap; the next calls
+        give its room back. Like `prepare_next` it does not touch the segment that is being written.
 
         Raises:
             DiskFull: files are copied on write, and even this takes room.
 
         """
         with self._fatal_if_it_fails():
-            if self.has_dropped:
-                self._retire_oldest()
+            if self._remains is not None:
+                self._remains.free_piece()
+                if not self._remains.size:
+                    self._remains = None
+            elif self.has_dropped:
+                self._retire_oldest(in_pieces=True)
 
     def remove_dropped(self) -> None:
         """Remove all segments that were given up, or as many as a full disk lets go."""
         with self._fatal_if_it_fails(), suppress(DiskFull):
+            self._free_remains()
             while self.has_dropped:
                 self._retire_oldest()
 
@@ -276,6 +287,7 @@ class WriteAheadLog:
             self.sync()
         self._active.close(vouch=not self._failed)
         self._spare.close()
+        self._free_remains()
 
     def _add(self, kind: int, indexes: tuple[int, int], payload: bytes) -> None:
         if self._failed or not self._active.has_room(len(payload)):
@@ -329,13 +341,22 @@ class WriteAheadLog:
         file = self._files.open(segment.name_of(number))  # errors are to name it so
         return Active(file, salt=self._salt, number=number, end=fresh.end, last_index=0)
 
-    def _retire_oldest(self) -> None:
+    def _retire_oldest(self, *, in_pieces: bool = False) -> None:
         oldest = self._sealed[0]
         name = segment.name_of(oldest.number)
-        if oldest.size > self._segment_bytes or not self._spare.adopt(name):
+        if oldest.size <= self._segment_bytes and self._spare.adopt(name):
+            self._files.sync_names()
+        elif in_pieces:
+            self._remains = self._files.unlink(name)
+        else:
             self._files.remove(name)
-        self._files.sync_names()
+            self._files.sync_names()
         self._sealed.pop(0)
+
+    def _free_remains(self) -> None:
+        if self._remains is not None:
+            self._remains.close()
+            self._remains = None
 
     @contextmanager
     def _fatal_if_it_fails(self) -> Iterator[None]:

@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from coordsvc.base.errors import DiskFailed, DiskFull
 
 SECTOR = 512
+PIECES = 3
+"""In which a removed file gives its room back."""
 
 
 class PowerLoss(Exception):
@@ -156,6 +158,20 @@ class SimFile:
         assert self._boot == self._files.boot, "the file was opened before the crash"
 
 
+class SimRemains:
+    """The room of a removed file."""
+
+    def __init__(self, size: int) -> None:
+        self.size = size
+        self._piece = -(-size // PIECES)
+
+    def free_piece(self) -> None:
+        self.size = max(0, self.size - self._piece)
+
+    def close(self) -> None:
+        self.size = 0
+
+
 class SimFiles:
     """One simulated folder on a simulated disk. See `coordsvc.storage.files.Files`."""
 
@@ -164,6 +180,7 @@ class SimFiles:
         self._names: dict[str, _Inode] = {}
         self._durable: dict[str, _Inode] = {}
         self._changes: list[tuple[str, str, _Inode | None]] = []  # (old, new, created inode)
+        self._remains: list[SimRemains] = []
         self._lost_power = False
         self._inodes = 0
         self.boot = 0
@@ -218,6 +235,14 @@ class SimFiles:
         self._changes.append((name, "", None))
         self.step()
 
+    def unlink(self, name: str) -> SimRemains:
+        inode = self._names.get(name)
+        self.remove(name)
+        self.sync_names()
+        remains = SimRemains(len(inode.content) if inode else 0)
+        self._remains = [remains, *(each for each in self._remains if each.size)]
+        return remains
+
     def sync_names(self) -> None:
         self.check_power()
         if self.fail_syncs:
@@ -227,7 +252,8 @@ class SimFiles:
         self._changes.clear()
 
     def free_bytes(self) -> int:
-        return max(0, self.capacity - sum(len(each.content) for each in self._names.values()))
+        named = sum(len(each.content) for each in self._names.values())
+        return max(0, self.capacity - named - sum(each.size for each in self._remains))
 
     def place_of(self, name: str) -> str:
         return f"sim:/{name}"
@@ -246,12 +272,11 @@ class SimFiles:
         self._names = dict(self._durable)
         for _, inode in sorted(self._names.items()):
             inode.crash(self._chance)
-        self._lost_power = False
-        self.stop_at = None
-        self.boot += 1
+        self.restart()
 
     def restart(self) -> None:
         """End the process only: what is in the page cache stays, synced or not."""
+        self._remains.clear()
         self._lost_power = False
         self.stop_at = None
         self.boot += 1

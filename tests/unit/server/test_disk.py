@@ -12,7 +12,7 @@ from coordsvc.server import disk as module
 from coordsvc.server.disk import LogWriter
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.wal import WriteAheadLog
-from tests.sim.disk import SimFiles
+from tests.sim.disk import SimFiles, SimRemains
 from tests.unit.server.ends import Listening
 
 
@@ -246,13 +246,13 @@ async def fill_segments(bench):
 
 async def test_writes_do_not_wait_for_dropped_segments_to_be_removed(real, monkeypatch):
     await fill_segments(real)
-    may_remove, remove = threading.Semaphore(0), OsFiles.remove
+    may_remove, unlink = threading.Semaphore(0), OsFiles.unlink
 
     def slowly(files, name):
         assert may_remove.acquire(timeout=10)
-        remove(files, name)
+        return unlink(files, name)
 
-    monkeypatch.setattr(OsFiles, "remove", slowly)
+    monkeypatch.setattr(OsFiles, "unlink", slowly)
     real.log.put([write(30), 30])
     await real.until(lambda: real.written == 30)
     real.log.put([write(31)])
@@ -262,6 +262,42 @@ async def test_writes_do_not_wait_for_dropped_segments_to_be_removed(real, monke
     may_remove.release(100)
     await real.until(lambda: real.wal.segments == 1)
     assert real.errors == []
+
+
+async def test_the_next_segment_does_not_wait_for_dropped_ones_to_go(sim, monkeypatch):
+    monkeypatch.setattr(SimRemains, "free_piece", lambda _: None)
+    await fill_segments(sim)
+    sim.log.put([30])
+    await sim.until(lambda: sim.wal._remains)
+    sim.log.put([write(index, bytes(3_000)) for index in range(30, 36)])  # takes the spare
+    await sim.until(lambda: sim.written == 35 and sim.wal.next_is_ready)
+    assert sim.wal.has_dropped
+    await sim.log.close()
+
+
+async def test_on_a_full_disk_dropped_segments_do_not_go_in_pieces(sim, monkeypatch):
+    monkeypatch.setattr(SimRemains, "free_piece", lambda _: None)
+    await fill_segments(sim)
+    sim.log.put([30])
+    await sim.until(lambda: sim.wal._remains)
+    sim.files.capacity -= sim.files.free_bytes()
+    sim.log.put([write(index, bytes(3_000)) for index in range(30, 34)])  # takes the spare
+    await sim.until(lambda: not sim.wal.has_dropped)
+    await sim.log.close()
+
+
+async def test_a_write_that_lacks_room_gets_that_of_a_segment_without_a_name(sim, monkeypatch):
+    monkeypatch.setattr(module, "FULL_PAUSE_S", 60)
+    monkeypatch.setattr(SimRemains, "free_piece", lambda _: None)
+    await fill_segments(sim)
+    sim.log.put([7])  # the first one only
+    await sim.until(lambda: sim.wal._remains)
+    sim.files.capacity -= sim.files.free_bytes()
+    sim.log.put([write(index, bytes(3_000)) for index in range(30, 38)])
+    try:
+        await sim.until(lambda: sim.written == 37)
+    finally:
+        await sim.log.close()
 
 
 async def test_a_write_that_lacks_room_gets_that_of_dropped_segments_at_once(sim, monkeypatch):

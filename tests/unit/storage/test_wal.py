@@ -6,6 +6,7 @@ from coordsvc.base.errors import CorruptData, DiskFailed
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.spare import NAME as SPARE
 from coordsvc.storage.wal import WriteAheadLog
+from tests.sim.disk import PIECES
 from tests.unit.storage.logs import (
     SALT,
     SEGMENT,
@@ -16,6 +17,23 @@ from tests.unit.storage.logs import (
     payload_of,
     segments_of,
 )
+
+
+def room_without_a_name(files):
+    named = sum(len(files.content_of(name)) for name in files.names())
+    return files.capacity - files.free_bytes() - named
+
+
+def with_remains():
+    """Return a disk and its log, whose first whole segment has just lost its name."""
+    files = disk()
+    opened(files, first_segment_bytes=SEGMENT).close()
+    log = filled(files, 100)
+    log.prepare_next()  # or that one would become the spare
+    log.drop_before(101)
+    log.remove_next()
+    assert room_without_a_name(files) == SEGMENT
+    return files, log
 
 
 class TestEveryday:
@@ -200,6 +218,33 @@ class TestRollOver:
         log.remove_next()
         files.crash()
         assert segments_of(files) == before[1:]
+
+    def test_a_segment_gives_its_room_back_before_the_next_one_goes(self):
+        files, log = with_remains()
+        named, seen = segments_of(files), []
+        for _ in range(PIECES):
+            free, taken = files.free_bytes(), log.bytes_on_disk
+            log.remove_next()
+            seen.append(files.free_bytes() - free)
+            assert (segments_of(files), log.bytes_on_disk) == (named, taken - seen[-1])
+        assert 0 < min(seen) <= max(seen) < sum(seen) == SEGMENT
+        log.remove_next()
+        assert segments_of(files) == named[1:]
+
+    def test_something_is_left_to_remove_until_all_room_is_back(self):
+        files, log = with_remains()
+        while log.has_dropped:
+            log.remove_next()
+        assert (log.segments, room_without_a_name(files)) == (1, 0)
+
+    @pytest.mark.parametrize(
+        "hurry",
+        [WriteAheadLog.remove_dropped, WriteAheadLog.close, lambda log: log.drop_before(1)],
+    )
+    def test_what_is_left_of_a_segment_goes_at_once(self, hurry):
+        files, log = with_remains()
+        hurry(log)
+        assert room_without_a_name(files) == 0
 
     def test_dropped_segments_stay_only_until_the_next_drop(self):
         files = disk()
