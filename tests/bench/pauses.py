@@ -13,7 +13,7 @@ import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 from urllib.request import ProxyHandler, build_opener
 
 from coordsvc.cli.localnode import RUNNING
@@ -40,8 +40,11 @@ AFTERMATH_S = 4.0
 LOOK_S = 0.01
 PROBE_PAUSE_S = 0.002
 SNAPSHOT_S_MAX = 300.0
+ROUNDS = 3
 SNAPSHOT = "all take a snapshot"
 SENDING = "it is sent a snapshot"
+
+Step: TypeAlias = tuple[str, Callable[[], object]]
 
 
 class Seen(NamedTuple):
@@ -97,18 +100,27 @@ async def _probe(leader: int, pids: list[int], door: str, step: Callable[[], obj
     return Seen(read_ms, write_ms, sleep_ms, most[leader], growth)
 
 
-def take_snapshot(nodes: Nodes, name: str) -> None:
-    """Ask for a backup: its answer begins when a snapshot of the present state is written."""
-    before = nodes.metric(name, SNAPSHOTS)
+def _ask_for_backup(nodes: Nodes, name: str) -> None:
+    """Its answer begins when a snapshot of the present state is written."""
     url = f"http://{nodes.nodes[name].plan.http_address}/v1/snapshot"
     build_opener(ProxyHandler({})).open(url, timeout=SNAPSHOT_S_MAX).close()
-    assert nodes.metric(name, SNAPSHOTS) > before, "no snapshot was taken"
+
+
+def take_snapshot(nodes: Nodes, *names: str) -> None:
+    """Have these nodes take one, all at once.
+
+    Their metrics are read one after the other: three at once keep both cores for 10 ms.
+    """
+    before = {name: nodes.metric(name, SNAPSHOTS) for name in names}
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(partial(_ask_for_backup, nodes), names))
+    for name in names:
+        assert nodes.metric(name, SNAPSHOTS) > before[name], "no snapshot was taken"
 
 
 def _take_snapshots(nodes: Nodes) -> None:
     """All at once, as they do by themselves; it is over when the log behind them has gone."""
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(partial(take_snapshot, nodes), nodes.nodes))
+    take_snapshot(nodes, *nodes.nodes)
     time.sleep(AFTERMATH_S)
 
 
@@ -133,29 +145,39 @@ def _tree(count: int) -> dict[str, object]:
     return {"first": 0, "last": count, **shape}
 
 
-def _steps(nodes: Nodes, generator: LoadGenerator, count: int) -> dict[str, Callable[[], object]]:
+def _steps(nodes: Nodes, generator: LoadGenerator, count: int, rounds: int) -> list[Step]:
     leader = nodes.leader()
     follower = next(name for name in nodes.nodes if name != leader)
     run = partial(generator.run, addresses=[nodes.address_of(leader)])
     writes = workloads.Loop("write", 64, 1)
-    return {
-        f"{count:,} nodes are made": lambda: workloads.fill(generator, nodes, TREE, count=count),
-        "writes": lambda: workloads.run_loop(generator, nodes, writes, seconds=WRITING_S),
-        "nothing": lambda: time.sleep(IDLE_S),
-        SNAPSHOT: lambda: _take_snapshots(nodes),
-        "all nodes are replaced": lambda: run("replace_nodes", **_tree(count)),
-        f"{CONNECTIONS:,} connections are": lambda: run("replace_connections", count=CONNECTIONS),
-        f"{WATCHES:,} watches are": lambda: run("replace_watches", watches=WATCHES),
-        "a follower is left behind": lambda: _leave_behind(nodes, generator, leader, follower),
-        SENDING: lambda: _send_snapshot(nodes, leader, follower),
-    }
+    taking: list[Step] = [
+        ("writes", lambda: workloads.run_loop(generator, nodes, writes, seconds=WRITING_S)),
+        ("nothing", lambda: time.sleep(IDLE_S)),
+        (SNAPSHOT, lambda: _take_snapshots(nodes)),
+    ]
+    sending: list[Step] = [
+        ("a follower is left behind", lambda: _leave_behind(nodes, generator, leader, follower)),
+        (SENDING, lambda: _send_snapshot(nodes, leader, follower)),
+    ]
+    return [
+        (f"{count:,} nodes are made", lambda: workloads.fill(generator, nodes, TREE, count=count)),
+        *taking * rounds,
+        ("all nodes are replaced", lambda: run("replace_nodes", **_tree(count))),
+        (f"{CONNECTIONS:,} connections are", lambda: run("replace_connections", count=CONNECTIONS)),
+        (f"{WATCHES:,} watches are", lambda: run("replace_watches", watches=WATCHES)),
+        *sending * rounds,
+    ]
 
 
-def _verdict(what: str, figure: float, aim: float) -> str:
-    return f"{what}: {figure:.1f} (aim: at most {aim:.0f}) {'ok' if figure <= aim else 'MISSED'}"
+def verdict(what: str, figures: list[float], aim: float) -> str:
+    """Return a line that has the figure of each round, and is judged by the worst."""
+    missed = sum(figure > aim for figure in figures)
+    told = ", ".join(f"{figure:.1f}" for figure in figures)
+    outcome = f"MISSED in {missed} of {len(figures)}" if missed else "ok"
+    return f"{what}: {told} (aim: at most {aim:.0f}) {outcome}"
 
 
-def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
+def _tell(seen: list[tuple[str, Seen]], gc_ms: list[float]) -> None:
     print_table(
         (
             "step",
@@ -168,31 +190,36 @@ def _tell(seen: dict[str, Seen], gc_ms: dict[str, float]) -> None:
         (
             [
                 name,
-                *(f"{ms:.1f}" for ms in (gc_ms[name], it.slowest_read_ms, it.slowest_write_ms)),
+                *(f"{ms:.1f}" for ms in (gc, it.slowest_read_ms, it.slowest_write_ms)),
                 f"{it.longest_sleep_ms:.1f}",
                 str(it.leader_bytes // MIB),
             ]
-            for name, it in seen.items()
+            for (name, it), gc in zip(seen, gc_ms, strict=True)
         ),
     )
-    print(_verdict("longest pause of any node's collector, ms", max(gc_ms.values()), PAUSE_MS_MAX))
-    for name in (SNAPSHOT, SENDING):
-        it = seen[name]
-        print(_verdict(f"{name}: slowest read, ms", it.slowest_read_ms, PAUSE_MS_MAX))
-        print(_verdict(f"{name}: slowest write, ms", it.slowest_write_ms, PAUSE_MS_MAX))
-        print(_verdict(f"{name}: a node grows by, %", it.growth * 100, SNAPSHOT_SHARE_MAX * 100))
+    print(verdict("longest pause of any node's collector, ms", [max(gc_ms)], PAUSE_MS_MAX))
+    for step in (SNAPSHOT, SENDING):
+        rounds = [it for name, it in seen if name == step]
+        for what, figures, aim in (
+            ("slowest read, ms", [it.slowest_read_ms for it in rounds], PAUSE_MS_MAX),
+            ("slowest write, ms", [it.slowest_write_ms for it in rounds], PAUSE_MS_MAX),
+            ("a node grows by, %", [it.growth * 100 for it in rounds], SNAPSHOT_SHARE_MAX * 100),
+        ):
+            print(verdict(f"{step}: {what}", figures, aim))
 
 
 def main(options: argparse.Namespace) -> None:
     """Print a row for each step, and whether the aims are met."""
-    seen: dict[str, Seen] = {}
-    gc_ms: dict[str, float] = {}
+    seen: list[tuple[str, Seen]] = []
+    gc_ms: list[float] = []
+    count, rounds = LARGE if options.large else SMALL, options.rounds or ROUNDS
     with Nodes(options.folder) as nodes, LoadGenerator() as generator:
         workloads.fill_keys(generator, nodes)
         roles, door = nodes.roles(), nodes.door("leader")
-        for name, step in _steps(nodes, generator, LARGE if options.large else SMALL).items():
-            seen[name] = asyncio.run(_probe(roles["leader"], list(roles.values()), door, step))
+        for name, step in _steps(nodes, generator, count, rounds):
+            found = asyncio.run(_probe(roles["leader"], list(roles.values()), door, step))
+            seen.append((name, found))
             workloads.fill(generator, nodes, f"/burst{len(seen)}/{{number}}", count=BURST)
             running = (each for each, node in nodes.nodes.items() if node.state == RUNNING)
-            gc_ms[name] = max(nodes.metric(each, LONGEST_GC) for each in running) * 1000
+            gc_ms.append(max(nodes.metric(each, LONGEST_GC) for each in running) * 1000)
     _tell(seen, gc_ms)
