@@ -12,7 +12,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
@@ -98,18 +98,16 @@ def _open_if_larger(path: Path, size: int) -> int | None:
 
 
 def _unlink_open(path: Path, descriptor: int, sync_names: Callable[[], None]) -> OsRemains | None:
-    remains = None
-    try:
+    with ExitStack() as unless_kept:
+        unless_kept.callback(os.close, descriptor)
         path.unlink()
         sync_names()  # or a crash could bring its name back, with a part of its bytes
         with suppress(OSError):  # then all of it goes at once, when it is closed
             status = os.fstat(descriptor)
             if status.st_size and status.st_nlink == 0 and _is_only_opener(descriptor):
-                remains = OsRemains(descriptor, status.st_size)
-    finally:
-        if remains is None:
-            os.close(descriptor)
-    return remains
+                unless_kept.pop_all()
+                return OsRemains(descriptor, status.st_size)
+    return None
 
 
 def _is_only_opener(descriptor: int) -> bool:
