@@ -113,3 +113,18 @@ def test_names_are_sorted_and_places_end_with_the_name(files):
 
 def test_there_is_room(files):
     assert files.free_bytes() > 0
+
+
+@pytest.mark.parametrize("size", [0, 10, 2_500_000])
+def test_an_unlinked_file_has_no_name_and_its_room_comes_back_in_the_end(files, size):
+    file = files.open("a", create=True)
+    file.allocate(size)
+    file.close()
+    remains = files.unlink("a")
+    assert files.names() == []
+    while remains is not None and (left := remains.size):
+        assert left <= size
+        remains.free_piece()
+        assert remains.size < left
+    with pytest.raises(DiskFailed):
+        files.unlink("a")
