@@ -104,13 +104,13 @@ class History:
         oldest = events[at]
         while at < first_kept or size > bytes_max:
             oldest = events[at]
-            events[at] = _GONE
             at += 1
             if oldest.data is not None:
                 size -= len(oldest.data)
             if oldest.acl is not None and self._counts_acls:
                 size -= oldest.acl.size
         self._bytes, self.compacted = size, oldest.revision
+        events[self._first : at] = [_GONE] * (at - self._first)
         if at > limits.HISTORY_EVENTS_MAX // 8:
             del events[:at]
             at = 0
