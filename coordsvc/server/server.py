@@ -37,7 +37,6 @@ from coordsvc.server.config import Settings
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk_room import RoomWatch
 from coordsvc.server.driver import Driver, monotonic_ms, wall_ms
-from coordsvc.server.huge_pages import HugePages
 from coordsvc.server.peers import PeerLinks
 from coordsvc.server.quotas import QuotaWatch
 from coordsvc.state.pages import Pages
@@ -114,7 +113,6 @@ class Server:
         self.room = RoomWatch(self.driver, self.folder.log.free_bytes, log)
         self.quotas = QuotaWatch(self.replica, log)
         self.holes = HoleWatch(lambda: self.replica.applied, trimmer())
-        self.huge_pages = HugePages(self.replica)
         self.collector = Collector()
 
     def _recover(self, bootstrap: Membership) -> Recovered:
@@ -182,7 +180,6 @@ class Server:
         self.room.start()
         self.quotas.start()
         self.holes.start()
-        self.huge_pages.start()
         self.collector.start()
         self.log.info(
             "serving",
@@ -218,7 +215,6 @@ class Server:
         await self.certificates.close()
         self.quotas.close()
         self.holes.close()
-        await self.huge_pages.close()
         self.collector.close()
         await self.driver.close()
         self.folder.close()
