@@ -110,6 +110,7 @@ class History:
             if oldest.acl is not None and self._counts_acls:
                 size -= oldest.acl.size
         self._bytes, self.compacted = size, oldest.revision
+        # Not in the loop: there the processor waits for the scattered data of several at once.
         events[self._first : at] = [_GONE] * (at - self._first)
         if at > limits.HISTORY_EVENTS_MAX // 8:
             del events[:at]
