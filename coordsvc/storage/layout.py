@@ -220,8 +220,14 @@ def _unusable(path: Path, error: OSError) -> SetupError:
 
 
 def _make_folder(path: Path) -> None:
-    """Create the folder and those above it, durably."""
+    """Create the folder and those above it, durably; not what a link names, which may return."""
     missing = [each for each in (path, *path.parents) if not each.exists()]
+    for each in missing:
+        if each.is_symlink():
+            raise SetupError(
+                f"{each}: is a link to {each.readlink()}, which is not there. Mount its disk, or "
+                "make that folder if the node is to begin empty."
+            )
     path.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
     for each in missing:
         OsFiles(each.parent).sync_names()

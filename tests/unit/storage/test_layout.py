@@ -193,6 +193,14 @@ def test_a_path_that_cannot_be_written_is_refused_with_advice(tmp_path):
         opened(tmp_path / "file" / "data")
 
 
+@pytest.mark.parametrize("below", ["", "n1"])
+def test_a_link_that_leads_nowhere_is_refused_and_named(tmp_path, below):
+    (tmp_path / "data").symlink_to("disk/data")
+    with pytest.raises(SetupError, match="data: is a link to disk/data, which is not there"):
+        opened(tmp_path / "data" / below)
+    assert not (tmp_path / "disk").exists()
+
+
 def test_a_folder_where_nothing_can_be_created_is_refused(tmp_path, monkeypatch):
     def refuse(*_args, **_options):
         raise PermissionError(13, "Permission denied")
