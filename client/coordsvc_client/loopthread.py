@@ -222,10 +222,15 @@ class LoopThread:
             if close is not None:
                 self.post(close())
 
-    def each_of(self, batches: AsyncIterator[list[T]]) -> Iterator[T]:
+    def each_of(
+        self,
+        batches: AsyncIterator[list[T]],
+        due: Callable[[], Coroutine[object, object, None] | None] = lambda: None,
+    ) -> Iterator[T]:
         """Yield what comes over there in batches: a way there and back costs more than ten items.
 
-        It ends as `each` does, also in the middle of a batch.
+        It ends as `each` does, also in the middle of a batch. `due` is asked before each item, and
+        what it returns is run over there first.
         """
         with contextlib.closing(self.each(batches)) as fetched:
             for batch in fetched:
@@ -233,6 +238,8 @@ class LoopThread:
                     self.refuse_hangs()
                     if self._stopped:
                         raise Closed("the client has been closed")
+                    if (first := due()) is not None:
+                        self.call(first)
                     yield item
 
     def post(self, coroutine: Coroutine[object, object, object]) -> None:

@@ -231,7 +231,8 @@ class Client:
                 await events.aclose()
                 raise Timeout("no server has taken the watch up in time", path=path) from None
 
-        return self._thread.each_of(self._thread.call(start()).batches(EVENTS_AT_ONCE_MAX))
+        batches = self._thread.call(start()).batches(EVENTS_AT_ONCE_MAX)
+        return self._thread.each_of(batches, batches.due)
 
     def lock(
         self,
