@@ -245,8 +245,12 @@ class SessionClient:
         path: str | None = None,
         consistency: Consistency | None = None,
         timeout: Seconds | None = None,
+        given_up: Callable[[object], object] | None = None,
     ) -> tuple[int, object]:
         """Ask; return revision and value. Paths in `args` are the cluster's own.
+
+        With `given_up` the request goes on if the caller is cancelled, and that is called with
+        the value if it succeeds. No task waits for it, which could be cancelled too.
 
         Raises:
             CoordError: the answer is not OK; `path` is what the error is said to be about.
@@ -267,9 +271,12 @@ class SessionClient:
         done = partial(self.link.settle, answer)
         request = self.link.submit(op, args, done, level, self._timeout_ms(timeout))
         try:
-            code, revision, value = await answer
+            code, revision, value = await (answer if given_up is None else asyncio.shield(answer))
         except asyncio.CancelledError:
-            requests.withdraw(request)
+            if given_up is None:
+                requests.withdraw(request)
+            else:
+                answer.add_done_callback(partial(_pass_on, given_up))
             raise
         if code != codes.OK:
             raise self._error(op, code, value, path=path, timeout=timeout)
@@ -301,3 +308,9 @@ class SessionClient:
             return []
         fences = guard if isinstance(guard, Sequence) else [guard]
         return [[self.chroot.inner(fence.path), fence.token] for fence in fences]
+
+
+def _pass_on(given_up: Callable[[object], object], answer: Answer) -> None:
+    code, _, value = answer.result()
+    if code == codes.OK:
+        given_up(value)

@@ -20,7 +20,7 @@ from coordsvc_client.errors import CoordError, NodeExists, NoNode
 from coordsvc_client.model import Data, Node, Seconds, bytes_of
 from coordsvc_client.recipes.following import PAUSE_S, follow_children
 from coordsvc_client.recipes.lock import Held, Lock, acquire
-from coordsvc_client.recipes.parting import created, take_back, take_back_unchanged
+from coordsvc_client.recipes.parting import create_own, take_back, take_back_unchanged
 
 LEADER = "leader"
 NOTE_MAX = 200
@@ -77,8 +77,7 @@ async def _announce(client: TreeClient, held: Held, value: bytes) -> None:
     held.at_end(lambda: take_back(client, node, guard=held))
     while True:
         try:
-            saying = client.create(node, value, ephemeral=True, guard=held)
-            said = await created(saying, partial(take_back_unchanged, client))
+            said = await create_own(client, node, value, given_up=take_back_unchanged, guard=held)
         except NodeExists:  # of a leader whose lock was broken; the token permits to go on
             with contextlib.suppress(NoNode):
                 await client.delete(node, guard=held)

@@ -6,7 +6,6 @@ import asyncio
 import json
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
-from functools import partial
 from types import TracebackType
 from typing import Self, TypeAlias, cast
 
@@ -26,7 +25,7 @@ from coordsvc_client.errors import (
 )
 from coordsvc_client.model import Data, Node, Stat, bytes_of
 from coordsvc_client.recipes.following import follow_children
-from coordsvc_client.recipes.parting import created, leave, take_back_own, taken_back
+from coordsvc_client.recipes.parting import create_own, leave, take_back_own, taken_back
 from coordsvc_client.standing import State
 from coordsvc_client.timeouts import within
 from coordsvc_client.wire import codes, ops
@@ -212,18 +211,20 @@ class Membership:
                 # Each attempt queued in an outage would be a member after it, for a moment.
                 if client.session != ops.NO_SESSION:
                     await client.ready(timeout=ANSWER_S)
-                creation = self._create_in_turn(path, data)
-                return await created(creation, partial(take_back_own, client))
+                await taken_back(client, path)
+                return await create_own(
+                    client,
+                    path,
+                    data,
+                    given_up=take_back_own,
+                    sequence=self._name is None,
+                    parents=True,
+                    timeout=ANSWER_S,
+                )
         except TimeoutError as error:
             if isinstance(error, CoordError):
                 raise
             raise Timeout(path=path) from None
-
-    async def _create_in_turn(self, path: str, data: bytes) -> Node:
-        await taken_back(self._client, path)
-        return await self._client.create(
-            path, data, ephemeral=True, sequence=self._name is None, parents=True, timeout=ANSWER_S
-        )
 
     async def _remove_own(self, path: str) -> bool:
         """Delete the node if it is this member's of before; tell whether the name is free."""

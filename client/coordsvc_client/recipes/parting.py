@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
-from typing import Final
+from collections.abc import Callable
+from typing import Final, cast
 from weakref import WeakKeyDictionary
 
 from coordsvc_client.client import TreeClient
-from coordsvc_client.model import Fence, Node
+from coordsvc_client.model import Fence, Node, Seconds
+from coordsvc_client.records import stat_of
 from coordsvc_client.requests import ignore
 from coordsvc_client.silence import NEVER
 from coordsvc_client.timeouts import within
@@ -71,20 +72,33 @@ def take_back_own(client: TreeClient, node: Node) -> asyncio.Event:
     return done
 
 
-async def created(creation: Awaitable[Node], given_up: Callable[[Node], object]) -> Node:
-    """Return the node that is being made. If the caller is cancelled, `given_up` gets it later."""
+async def create_own(
+    client: TreeClient,
+    path: str,
+    data: bytes,
+    *,
+    given_up: Callable[[TreeClient, Node], object],
+    sequence: bool = False,
+    parents: bool = False,
+    guard: Fence | None = None,
+    timeout: Seconds | None = None,
+) -> Node:
+    """Create an ephemeral node as `create` does; `given_up` gets it if the caller is cancelled."""
 
-    def pass_on(over: asyncio.Future[Node]) -> None:
-        if not over.cancelled() and over.exception() is None:
-            given_up(over.result())
+    def node_of(value: object) -> Node:
+        made, stat = cast("tuple[str, object]", value)
+        return Node(client.chroot.outer(made), data, stat_of(stat))
 
-    creating = asyncio.ensure_future(creation)
-    try:
-        await asyncio.wait([creating])
-    except asyncio.CancelledError:
-        creating.add_done_callback(pass_on)
-        raise
-    return creating.result()
+    inner = client.chroot.inner
+    guards = [] if guard is None else [[inner(guard.path), guard.token]]
+    _, value = await client.request(
+        ops.CREATE,
+        (inner(path), data, ops.EPHEMERAL, sequence, parents, 0, guards),
+        path=path,
+        timeout=timeout,
+        given_up=lambda value: given_up(client, node_of(value)),
+    )
+    return node_of(value)
 
 
 async def taken_back(client: TreeClient, path: str) -> None:

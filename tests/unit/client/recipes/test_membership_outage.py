@@ -63,22 +63,27 @@ async def test_who_could_never_join_is_told_so_without_a_server():
             await c.join("/web").__aenter__()
 
 
-@pytest.mark.parametrize("turns", range(6))
+@pytest.mark.parametrize("name", ["me", None])
+@pytest.mark.parametrize("turns", range(10))
 @virtual
-async def test_a_member_comes_back_although_its_task_is_cancelled_on_the_way(turns):
+async def test_a_member_comes_back_once_although_its_task_is_cancelled_on_the_way(turns, name):
     cluster, before, is_back = FakeCluster(), asyncio.all_tasks(), asyncio.Event()
-    async with await cluster.connect() as c, c.join("/web", name="me"):
-        await cut_off(cluster)
-        cluster.expire(c.session)
-        c.on_state(lambda state: state is State.CONNECTED and is_back.set())
-        cluster.down.clear()
-        await is_back.wait()
-        for _ in range(turns):
-            await asyncio.sleep(0)
-        for task in asyncio.all_tasks() - before:
-            task.cancel()
-        await asyncio.sleep(10)
-        assert (await c.get("/web/me")).owner == c.session
+    async with await cluster.connect() as c:
+        async with c.join("/web", b"old", name=name) as me:
+            await cut_off(cluster)
+            cluster.expire(c.session)
+            c.on_state(lambda state: state is State.CONNECTED and is_back.set())
+            cluster.down.clear()
+            await is_back.wait()
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            for task in asyncio.all_tasks() - before:
+                task.cancel()
+            await asyncio.sleep(10)
+            await me.set(b"new")
+            group = [(node.name, node.data, node.owner) async for node in c.nodes("/web")]
+            assert group == [(me.name, b"new", c.session)]
+        assert await c.children("/web") == []
 
 
 @virtual
