@@ -365,7 +365,7 @@ class NativeConversation(Connection):
             self.refused(watch.serial, codes.OVERLOADED, "too much of the past at once")
             return
         try:
-            start, missed = watching.set_up(self._hall, self, watch)
+            start, missed = watching.set_up(self._hall, self, watch, self._who)
         except Refused as refusal:
             self.refused(watch.serial, refusal.code, str(refusal))
             return

@@ -30,7 +30,7 @@ def must_wait(hall: Hall, watch: Watch) -> bool:
     return hall.crowd.room <= 0 and 0 < watch.since < hall.replica.applied
 
 
-def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]]:
+def set_up(hall: Hall, client: Client, watch: Watch, who: Who) -> tuple[Index, list[Event]]:
     """Register a watch; return the revision it starts after, and the events since then.
 
     Raises:
@@ -48,7 +48,7 @@ def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]
             watch.since, watch.mode, watch.path, history=history, applied=applied
         )
     if missed is None:
-        if not _has_missed_nothing(hall, client, watch):
+        if not _has_missed_nothing(hall, client, watch, who):
             raise Refused(codes.COMPACTED, "the history has nothing from there on")
         missed = []
     hall.crowd.room -= len(missed) * _EVENT_BYTES
@@ -60,13 +60,13 @@ def set_up(hall: Hall, client: Client, watch: Watch) -> tuple[Index, list[Event]
     return start, missed
 
 
-def _has_missed_nothing(hall: Hall, client: Client, watch: Watch) -> bool:
+def _has_missed_nothing(hall: Hall, client: Client, watch: Watch, who: Who) -> bool:
     # A revision from before the session (its id is that of its opening) may be of another cluster,
     # or of what was lost when this one was restored from a backup.
     machine, session = hall.replica.machine, client.session
     if session not in machine.sessions.by_id or not session <= watch.since <= hall.replica.applied:
         return False
-    is_still, looks = stillness_of(machine.tree.nodes, watch.mode, watch.path, watch.since)
+    is_still, looks = stillness_of(machine.tree.nodes, watch.mode, watch.path, watch.since, who)
     hall.crowd.room -= looks * _LOOK_BYTES
     return is_still
 

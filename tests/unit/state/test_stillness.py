@@ -43,7 +43,7 @@ def test_it_is_never_wrong_and_of_a_node_that_is_there_it_is_exact(cell, seed):
         for mode, path, back in product(MODES, PATHS, (0, 1, 3, 10)):
             since = max(machine.revision - back, 0)
             was_still = not any(matches(mode, path, e) for e in machine.history.since(since))
-            is_still, _ = stillness_of(machine.tree.nodes, mode, path, since)
+            is_still, _ = stillness_of(machine.tree.nodes, mode, path, since, ())
             assert was_still or not is_still
             if path in PLAIN and (path in machine.tree.nodes or not back):
                 assert is_still == was_still
@@ -55,11 +55,11 @@ def test_a_large_subtree_is_not_gone_through(cell, monkeypatch, bound, found):
     session = cell.open()
     for path in PLAIN:
         since = cell.create(session, path).revision
-    assert stillness_of(cell.machine.tree.nodes, ops.WATCH_SUBTREE, "/a", since) == found
+    assert stillness_of(cell.machine.tree.nodes, ops.WATCH_SUBTREE, "/a", since, ()) == found
 
 
 def test_a_long_path_counts_for_more(cell):
     path, nodes = "/" + "a" * 9 * CHARACTERS_PER_LOOK, cell.machine.tree.nodes
     since = cell.create(cell.open(), path).revision
-    assert stillness_of(nodes, ops.WATCH_SUBTREE, path, since) == (True, 10)
-    assert stillness_of(nodes, ops.WATCH_NODE, f"{path}/not/there", since) == (True, 21)
+    assert stillness_of(nodes, ops.WATCH_SUBTREE, path, since, ()) == (True, 10)
+    assert stillness_of(nodes, ops.WATCH_NODE, f"{path}/not/there", since, ()) == (True, 21)

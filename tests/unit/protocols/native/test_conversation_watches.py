@@ -5,6 +5,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc_client.wire import codes, ops
+from coordsvc_client.wire.identity import digest_of
 
 
 def test_an_event_comes_before_the_answer_of_its_revision(guest):
@@ -146,6 +147,30 @@ def test_a_watch_that_has_missed_nothing_needs_no_history(guest, long_ago):
     assert resumed(guest, "/still", long_ago) == codes.OK
     guest.put("/still")
     assert guest.hear()[0][2:4] == [ops.CHANGED, "/still"]
+
+
+@pytest.mark.parametrize(
+    ("path", "mode"),
+    [
+        ("/in/secret", ops.WATCH_NODE),
+        ("/in/secret", ops.WATCH_CHILDREN),
+        ("/in/secret/absent", ops.WATCH_NODE),
+        ("/in", ops.WATCH_SUBTREE),
+    ],
+)
+def test_only_who_may_read_a_node_learns_that_it_has_not_changed(house, guest, path, mode):
+    owner = house.guest()
+    owner.hello(user=b"bob:secret")
+    owner.mutate(ops.PUT, "/in/secret", b"", True, [])
+    owner.mutate(ops.SET_ACL, "/in/secret", [[31, "digest", digest_of(b"bob:secret")]], -1)
+    assert [answer[1] for answer in owner.hear()] == [codes.OK, codes.OK]
+    since = house.replica.applied
+    guest.put("/busy")
+    guest.hear()
+    house.replica.machine.history.forget(house.replica.applied)
+    for asker, code in ((owner, codes.OK), (guest, codes.COMPACTED)):
+        asker.read(ops.WATCH, path, mode, since, False)
+        assert asker.hear()[0][1] == code
 
 
 @pytest.mark.parametrize("session", [0, ops.NO_SESSION])
