@@ -29,7 +29,7 @@ Job: TypeAlias = Write | LogReset | int
 """An int: drop the log before this index."""
 
 FULL_PAUSE_S: Final = 0.5  # between two attempts to write to a full disk
-CHORE_PAUSE_S: Final = 0.01  # between pieces of the chores: the disk has other work
+CHORE_PAUSE_S: Final = 0.01  # between pieces of the chores, unless a batch ends sooner
 _now: Final = time.monotonic
 RECORD_ROOM_BYTES: Final = 256
 """What a write may take beside its payload: two headers, their padding, the hard state."""

@@ -22,7 +22,7 @@ from typing import Final
 
 from coordsvc.base.errors import DiskFailed, SetupError
 from coordsvc.base.ids import NodeId
-from coordsvc.storage.os_files import OsFiles
+from coordsvc.storage.os_files import NO_ROOM, OsFiles
 
 FORMAT: Final = 1
 _LOCK: Final = "LOCK"
@@ -213,9 +213,12 @@ class DataFolder:
 
 
 def _unusable(path: Path, error: OSError) -> SetupError:
+    advice = "Give the user who runs this process the right to write there"
+    if error.errno in NO_ROOM:
+        advice = "Make room on its disk"
     return SetupError(
-        f"{path}: cannot be used as a data folder: {error.strerror or error}. Give the user who "
-        "runs this process the right to write there, or choose another folder."
+        f"{path}: cannot be used as a data folder: {error.strerror or error}. {advice}, "
+        "or choose another folder."
     )
 
 

@@ -13,7 +13,7 @@ from coordsvc.base import limits
 from coordsvc.base.errors import DiskFailed, DiskFull
 from coordsvc.storage import shrinking
 
-_NO_ROOM: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
+NO_ROOM: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _ZEROS: Final = bytes(256 * limits.KIB)  # no longer than a piece of the spare: a part is a copy
 _FILE_MODE: Final = 0o600
 
@@ -90,9 +90,10 @@ class OsFile:
         return self._descriptor
 
     def close(self) -> None:
-        """Release the descriptor."""
+        """Release the descriptor, and forget it: the next file to be opened gets that number."""
+        descriptor, self._descriptor = self._descriptor, -1
         with _translated("close", self._place, room_matters=False):
-            os.close(self._descriptor)
+            os.close(descriptor)
 
 
 class OsFiles:
@@ -178,6 +179,6 @@ def _refusal(
     A sync that reports a lack of room has lost data already: that is a failure like any other.
     """
     text = f"{what} of {place}: {error.strerror or error}"
-    if room_matters and error.errno in _NO_ROOM:
+    if room_matters and error.errno in NO_ROOM:
         return DiskFull(text)
     return DiskFailed(text)

@@ -250,7 +250,8 @@ class Active:
         """
         if vouch and self.has_room(0):
             self.push(framing.MARK, (0, 0), b"")
-            self.write_and_sync()
+            with suppress(DiskFull):  # as with a seal: the log itself does not depend on it
+                self.write_and_sync()
         self._file.close()
 
     def uncache(self) -> None:

@@ -61,7 +61,7 @@ class SnapshotWriter:
         return self._draft.commit(self._head)
 
     def abort(self) -> None:
-        """Give up; nothing stays."""
+        """Give up; nothing stays, or only until there is room to remove it."""
         self._draft.abort()
 
 
@@ -104,7 +104,7 @@ class SnapshotReceiver:
             raise
 
     def abort(self) -> None:
-        """Give up; nothing stays."""
+        """Give up; nothing stays, or only until there is room to remove it."""
         self._draft.abort()
 
     def _verified(self) -> SnapshotHead:
@@ -163,6 +163,7 @@ class SnapshotStore:
         self._files = files
         self._log = log
         self._kept: list[SnapshotFile] = []  # ascending; all verified
+        self._given_up: list[str] = []  # drafts, while there is no room to remove them
         self.damaged: list[str] = []
         """What was found damaged at opening, in words. If there is any, the log may have been
         dropped up to a snapshot that is lost: check that it joins the latest good one."""
@@ -196,8 +197,7 @@ class SnapshotStore:
             DiskFull: there is no room; nothing of it stays.
 
         """
-        self._make_room()
-        draft = _Draft(self._files, _name_of(index, term), ".write" + _TMP, self._add)
+        draft = self._new_draft(_name_of(index, term), ".write")
         try:
             return SnapshotWriter(draft, SnapshotHead(index, term, extra))
         except DiskFull:
@@ -206,14 +206,28 @@ class SnapshotStore:
 
     def receive(self, index: Index, term: Term) -> SnapshotReceiver:
         """Start to take the snapshot that a peer announced."""
-        self._make_room()
-        draft = _Draft(self._files, _name_of(index, term), ".receive" + _TMP, self._add)
+        draft = self._new_draft(_name_of(index, term), ".receive")
         return SnapshotReceiver(draft, index=index, term=term)
 
     def open_file(self, snapshot: SnapshotFile) -> SnapshotReader:
         """Open a snapshot for reading."""
         place = self._files.place_of(snapshot.name)
         return SnapshotReader(self._files.open(snapshot.name), place)
+
+    def _new_draft(self, name: str, kind: str) -> _Draft:
+        self._remove_given_up()  # before one of their names can be another's
+        self._make_room()
+        return _Draft(self._files, name, kind + _TMP, adopt=self._add, give_up=self._give_up)
+
+    def _give_up(self, draft: str) -> None:
+        self._given_up.append(draft)
+        with suppress(DiskFull):  # where files are copied on write; it is tried again next time
+            self._remove_given_up()
+
+    def _remove_given_up(self) -> None:
+        while self._given_up:
+            self._files.remove(self._given_up[-1])
+            self._given_up.pop()
 
     def _remove_drafts(self) -> None:
         for name in self._files.names():
@@ -284,12 +298,19 @@ class _Draft:
     """A snapshot file under a name of its own, until it is whole and durable."""
 
     def __init__(
-        self, files: Files, name: str, suffix: str, adopt: Callable[[SnapshotFile], None]
+        self,
+        files: Files,
+        name: str,
+        suffix: str,
+        *,
+        adopt: Callable[[SnapshotFile], None],
+        give_up: Callable[[str], None],
     ) -> None:
         self._files = files
         self._final = name
         self._draft = name + suffix
         self._adopt = adopt
+        self._give_up = give_up
         if self._draft in self._files.names():
             self._files.remove(self._draft)
         self._file = self._files.open(self._draft, create=True)
@@ -315,7 +336,7 @@ class _Draft:
 
     def abort(self) -> None:
         self._file.close()
-        self._files.remove(self._draft)
+        self._give_up(self._draft)
 
 
 def _name_of(index: Index, term: Term) -> str:

@@ -228,7 +228,7 @@ class WriteAheadLog:
         for each in self._sealed:
             if each.last_index >= index:
                 break
-            self._dropped_through = each.number
+            self._dropped_through = max(self._dropped_through, each.number)
 
     @property
     def has_dropped(self) -> bool:
@@ -275,8 +275,8 @@ class WriteAheadLog:
         with self._fatal_if_it_fails():
             self._roll(payload_bytes=0, first_index=index + 1, resets=True)
             self._last_index = index
-            while self._sealed:
-                self._retire_oldest()
+            self._dropped_through = self._sealed[-1].number
+        self.remove_dropped()
 
     def close(self) -> None:
         """Sync what was gathered, vouch for it, and release the files.

@@ -102,6 +102,9 @@ class SimFile:
     def write_at(self, offset: int, data: bytes) -> None:
         self._check()
         self._files.refuse_growth(max(0, offset + len(data) - len(self._inode.content)))
+        if self._files.lacks_room_to_copy():
+            self._inode.write(offset, data[: len(data) // 2])
+            raise DiskFull(f"write of {self._name}: simulated")
         if self._files.fail_writes:
             self._inode.write(offset, data[: len(data) // 2])
             raise DiskFailed(f"write of {self._name}: simulated")
@@ -120,6 +123,7 @@ class SimFile:
         start = len(self._inode.content)
         if size > start:
             self._files.refuse_growth(size - start)
+            self._files.refuse_copy()
             self._inode.write(start, bytes(size - start))
             self._files.step()
 
@@ -150,6 +154,7 @@ class SimFile:
         return -1
 
     def close(self) -> None:
+        assert not self._closed, "closed twice: its descriptor may be another file's by now"
         self._closed = True
 
     def _check(self) -> None:
@@ -189,6 +194,9 @@ class SimFiles:
         self.stop_at: int | None = None
         """At which step the power fails: that operation is begun, not finished."""
         self.capacity = capacity
+        self.copies_left: int | None = None
+        """Where files are copied on write every change takes room, also an overwrite or a removal:
+        so many more find some. None: they need none."""
         self.fail_syncs = False
         self.fail_writes = False
         self.misdirect_next: int | None = None
@@ -211,6 +219,7 @@ class SimFiles:
         if create:
             if name in self._names:
                 raise DiskFailed(f"open of {name}: it exists")
+            self.refuse_copy()
             self._inodes += 1
             self._names[name] = _Inode(self._inodes)
             self._changes.append(("", name, self._names[name]))
@@ -223,6 +232,7 @@ class SimFiles:
         self.check_power()
         if old not in self._names:
             raise DiskFailed(f"rename of {old}: it does not exist")
+        self.refuse_copy()
         self._names[new] = self._names.pop(old)
         self._changes.append((old, new, None))
         self.step()
@@ -231,6 +241,7 @@ class SimFiles:
         self.check_power()
         if name not in self._names:
             raise DiskFailed(f"remove of {name}: it does not exist")
+        self.refuse_copy()
         del self._names[name]
         self._changes.append((name, "", None))
         self.step()
@@ -319,4 +330,14 @@ class SimFiles:
 
     def refuse_growth(self, growth: int) -> None:
         if growth > 0 and growth > self.free_bytes():
+            raise DiskFull("simulated")
+
+    def lacks_room_to_copy(self) -> bool:
+        if not self.copies_left:
+            return self.copies_left is not None
+        self.copies_left -= 1
+        return False
+
+    def refuse_copy(self) -> None:
+        if self.lacks_room_to_copy():
             raise DiskFull("simulated")

@@ -281,6 +281,23 @@ def test_a_snapshot_received_for_which_room_runs_out_takes_none(files):
     assert send(sender, receiver).revision == 10
 
 
+@pytest.mark.parametrize("is_next_received", [False, True])
+def test_a_draft_that_cannot_even_be_removed_is_closed_once_and_goes_later(files, is_next_received):
+    sender, vault = vault_on(SimFiles(random.Random(2))), vault_on(files)
+    take(sender, state(4))
+    files.copies_left = 2
+    with pytest.raises(DiskFull):
+        send(sender, vault)
+    assert len(files.names()) == 1
+    files.copies_left = None
+    if is_next_received:
+        take(sender, state(5))
+        send(sender, vault)
+    else:
+        take(vault, state(5))
+    assert [name.endswith(".snap") for name in files.names()] == [True]
+
+
 def test_pieces_may_differ_in_length_but_the_first_is_short(files):
     vault, receiver = vault_on(files), vault_on(SimFiles(random.Random(2)))
     take(vault, state(6))

@@ -154,6 +154,18 @@ def test_a_full_disk_does_not_keep_a_node_from_starting(path, monkeypatch):
     assert opened(path).identity == folder.identity
 
 
+@pytest.mark.parametrize(("code", "advice"), [(28, "Make room"), (13, "the right to write")])
+def test_a_folder_that_cannot_be_made_is_refused_with_fitting_advice(
+    tmp_path, monkeypatch, code, advice
+):
+    def fail(*_):
+        raise OSError(code, os.strerror(code))
+
+    monkeypatch.setattr("os.mkdir", fail)
+    with pytest.raises(SetupError, match=advice):
+        opened(tmp_path / "new")
+
+
 def test_a_full_disk_does_not_keep_a_folder_from_being_locked(path, monkeypatch):
     """The number in LOCK had its block; whatever fills the disk has taken that since."""
 

@@ -83,6 +83,21 @@ def test_allocated_blocks_are_written_not_only_reserved(file, monkeypatch):
     assert sum(size for _, size in written) == 2_500_000
 
 
+def test_a_closed_file_does_not_touch_the_one_that_has_got_its_number(tmp_path):
+    files = OsFiles(tmp_path)
+    first = files.open("a", create=True)
+    number = first.descriptor()
+    first.close()
+    second = files.open("b", create=True)
+    assert second.descriptor() == number
+    with pytest.raises(DiskFailed):
+        first.write_at(0, b"astray")
+    with pytest.raises(DiskFailed):
+        first.close()
+    assert second.size() == 0
+    second.close()
+
+
 def test_files_are_private_and_not_inherited(file, tmp_path):
     assert (tmp_path / "a").stat().st_mode & 0o777 == 0o600
     assert fcntl.fcntl(file._descriptor, fcntl.F_GETFD) & fcntl.FD_CLOEXEC

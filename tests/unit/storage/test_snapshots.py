@@ -236,6 +236,21 @@ def test_an_old_one_that_cannot_be_removed_for_want_of_room_goes_later(monkeypat
     assert len(files.names()) == 2
 
 
+def test_giving_up_needs_no_room_and_a_later_draft_of_that_name_is_left_alone():
+    files = disk()
+    store = SnapshotStore.open(files)
+    given_up = store.begin(10, 1, b"")
+    files.copies_left = 0
+    given_up.abort()
+    with pytest.raises(DiskFull):
+        store.begin(10, 1, b"")
+    files.copies_left = None
+    writer = store.begin(10, 1, b"")
+    store.receive(20, 1).abort()
+    assert files.names() != []
+    assert [writer.commit().name] == files.names()
+
+
 def test_a_good_snapshot_is_not_given_up_for_a_damaged_one():
     files = disk()
     store = SnapshotStore.open(files)

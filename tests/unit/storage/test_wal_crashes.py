@@ -122,6 +122,7 @@ STEPS = st.one_of(
     st.tuples(st.just("reset"), st.integers(-2, 20)),
     st.tuples(st.just("fail sync"), st.booleans()),
     st.tuples(st.just("full"), st.booleans()),
+    st.tuples(st.just("copies"), st.none() | st.integers(0, 12)),
     st.tuples(st.just("power"), st.integers(1, 12)),
     st.tuples(st.just("crash")),
     st.tuples(st.just("close")),
@@ -150,7 +151,7 @@ class Model:
         try:
             getattr(self, step[0].replace(" ", "_"))(*step[1:])
         except DiskFull:
-            assert self.files.capacity == 0
+            assert 0 in (self.files.capacity, self.files.copies_left)
         except PowerLoss:
             self.recover(crash=self.files.steps % 2 == 0)  # or the process was killed
 
@@ -214,7 +215,7 @@ class Model:
         self.log.append(self.log.last_index + 1, self.log.last_index + 1, b"")
         entries, state, last = self.versions[-1]
         self.happened(entries | {last + 1: (b"", 0)}, state, last + 1)
-        self.files.fail_syncs = True
+        self.files.fail_syncs, self.files.copies_left = True, None
         with pytest.raises(DiskFailed):
             self.log.sync()
         self.files.fail_syncs = False
@@ -222,6 +223,9 @@ class Model:
 
     def full(self, yes):
         self.files.capacity = 0 if yes else 2**40
+
+    def copies(self, count):
+        self.files.copies_left = count
 
     def power(self, steps):
         self.files.stop_at = self.files.steps + steps
@@ -235,7 +239,7 @@ class Model:
         self.recover(crash=False)
 
     def recover(self, *, crash):
-        self.files.fail_syncs = False
+        self.files.fail_syncs, self.files.copies_left = False, None
         if crash:
             self.files.crash()
         else:
@@ -311,3 +315,41 @@ def test_a_long_life_of_crashes_loses_nothing_that_was_synced(seed):
     model = Model(seed)
     for _ in range(250):
         model.run(random_step(chance))
+
+
+@pytest.mark.parametrize("step", [("reset", 5), ("append", 1, 3000), ("drop", 0), ("close",)])
+@pytest.mark.parametrize("then", [[], [("drop", 0), ("remove",), ("append", 1, 1500), ("sync",)]])
+def test_room_that_runs_out_at_each_change_where_files_are_copied_on_write(step, then):
+    for count in range(40):
+        model = Model(count)
+        for each in [("append", 1, 1500), ("sync",)] * 6 + [("drop", 3), ("copies", count), step]:
+            model.run(each)
+        was_enough = model.files.copies_left != 0
+        for each in [("copies", None), *then, ("crash",)]:
+            model.run(each)
+    assert was_enough
+
+
+def test_what_a_reset_had_no_room_to_remove_goes_later():
+    for count in range(40):
+        files = disk()
+        log = filled(files, 20, size=1000)
+        files.copies_left = count
+        with suppress(DiskFull):
+            log.reset(3)
+        if log.last_index == 3:
+            break
+    assert log.segments > 2, "it is reset, though nothing could be removed"
+    log.drop_before(2)
+    files.copies_left = None
+    log.remove_dropped()
+    assert log.segments == 1
+
+
+def test_a_log_is_closed_although_there_is_no_room_to_vouch_for_it():
+    files = disk()
+    log = filled(files, 3, size=10)
+    files.copies_left = 0
+    log.close()
+    files.copies_left = None
+    assert opened(files).last_index == 3
