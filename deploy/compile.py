@@ -66,6 +66,7 @@ ROOMS: Final = (
     "client/coordsvc_client/lease.py",
     "client/coordsvc_client/link.py",
     "client/coordsvc_client/moves.py",
+    "client/coordsvc_client/precedence.py",
     "client/coordsvc_client/records.py",
     "client/coordsvc_client/requests.py",
     "client/coordsvc_client/silence.py",

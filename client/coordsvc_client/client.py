@@ -31,6 +31,7 @@ from coordsvc_client.model import (
     lock_of,
     ms_of,
 )
+from coordsvc_client.precedence import Precedence
 from coordsvc_client.records import stat_of
 from coordsvc_client.session import SessionClient
 from coordsvc_client.stream import WatchStream
@@ -132,8 +133,11 @@ class TreeClient(SessionClient):
             NoNode: there is no node at `path`.
 
         """
+        precedence = Precedence(self.link, self.bodies.stopping)
         async for page in self.node_pages(path, consistency=consistency, timeout=timeout):
             for node in page:
+                if precedence.is_cancellation_due():
+                    await precedence.let_cancellation_pass()
                 yield node
 
     async def node_pages(

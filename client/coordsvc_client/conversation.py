@@ -48,6 +48,12 @@ PROVING_CODES: Final = frozenset(range(codes.CONDITION_FAILED + 1)) - {
 RETRIED: Final = codes.RETRYABLE | codes.MAYBE | {codes.SESSION_MOVED}
 
 
+def _takes_for_the_session(request: Request) -> bool:
+    """Tell whether it asks for a lock or an ephemeral node."""
+    is_ephemeral = request.op == ops.CREATE and request.args[2:3] == (ops.EPHEMERAL,)
+    return is_ephemeral or request.op == ops.ACQUIRE
+
+
 class Conversation(Standing):
     """One client's talk with a cluster, across connections and sessions."""
 
@@ -276,9 +282,9 @@ class Conversation(Standing):
         elif code in RETRIED:
             self._retry(request, code, now)
             return
-        elif code == codes.DISK_FULL and request.maybe and request.op == ops.ACQUIRE:
-            # An earlier copy may have got the lock, which nobody would release if that were not
-            # found out; what the server remembers of it is answered when there is room again.
+        elif code == codes.DISK_FULL and request.maybe and _takes_for_the_session(request):
+            # An earlier copy may have got what nobody would give back if that were not found out;
+            # what the server remembers of it is answered when there is room again.
             self._retry(request, code, now)
             return
         elif code == codes.DISK_FULL and request.maybe:

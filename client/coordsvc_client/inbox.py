@@ -13,16 +13,14 @@ from coordsvc_client.errors import BadRequest, CoordError, error_for
 from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
 from coordsvc_client.model import Event
+from coordsvc_client.precedence import Precedence
 from coordsvc_client.records import event_of
-from coordsvc_client.standing import State
 from coordsvc_client.watching import Watch
 
 QUEUE_MAX: Final = 10_000
 """Events that wait for their consumer; beyond it they are dropped and the consumer is told."""
 QUEUE_BYTES_MAX: Final = 128 * 1024 * 1024
 """Of their data; the same happens beyond it."""
-TURNS_MAX: Final = 10
-"""Of the loop, that a cancellation is given to reach a task: one for each task group on its way."""
 
 
 class Caller:
@@ -48,17 +46,13 @@ def tell(listener: Callable[[Event], object], event: Event) -> None:
         raise BadRequest("nobody would await this listener: use `async for`", path=event.path)
 
 
-class Inbox:
+class Inbox(Precedence):
     """What has arrived and was not yet taken; belongs to the watch, not to its consumer."""
 
     def __init__(
         self, link: Link, chroot: Chroot, path: str, mode: int, stopping: list[Interruption]
     ) -> None:
-        self.link = link
-        self.stopping = stopping
-        """The client's own list of holders that it is cancelling; their tasks hear of it later."""
-        self._passed: Interruption | None = None
-        """The latest of them that has had its turns: who cleans up for long holds nobody up."""
+        super().__init__(link, stopping)
         self.loop = asyncio.get_running_loop()
         self.chroot = chroot
         self._has_prefix = bool(chroot.prefix)
@@ -137,29 +131,6 @@ class Inbox:
         if self._bytes > QUEUE_BYTES_MAX:
             self._bytes = more_bytes + sum(len(event.data or b"") for event in self.events)
         return self._bytes > QUEUE_BYTES_MAX
-
-    def is_cancellation_due(self) -> bool:
-        """Tell whether a lock's holder may be about to be cancelled: no event must overtake that.
-
-        After a pause of this process, events are heard before it is noticed that the lease is over.
-        """
-        is_on_its_way = bool(self.stopping) and self.stopping[-1] is not self._passed
-        return is_on_its_way or self._are_locks_lost_unnoticed()
-
-    def _are_locks_lost_unnoticed(self) -> bool:
-        talk = self.link.conversation
-        if talk.claims.is_empty() or talk.lease.holds(self.link.clock()):
-            return False
-        return talk.state is not State.LOST
-
-    async def let_cancellation_pass(self) -> None:
-        """Wait until every cancellation that is due would have reached this task."""
-        while self.is_cancellation_due():
-            self.link.conversation.update_state(self.link.clock())  # its timer may be late
-            newest = self.stopping[-1] if self.stopping else None
-            for _ in range(TURNS_MAX):
-                await asyncio.sleep(0)
-            self._passed = newest
 
     def fail(self, code: int, text: str) -> None:
         """Take the end of the watch from the conversation."""

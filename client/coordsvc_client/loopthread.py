@@ -12,7 +12,7 @@ from functools import partial
 from typing import Generic, Protocol, TypeVar
 
 from coordsvc_client.errors import Closed
-from coordsvc_client.inbox import TURNS_MAX
+from coordsvc_client.precedence import TURNS_MAX
 
 T = TypeVar("T")
 
@@ -225,7 +225,7 @@ class LoopThread:
     def each_of(
         self,
         batches: AsyncIterator[list[T]],
-        due: Callable[[], Coroutine[object, object, None] | None] = lambda: None,
+        due: Callable[[], Coroutine[object, object, None] | None],
     ) -> Iterator[T]:
         """Yield what comes over there in batches: a way there and back costs more than ten items.
 

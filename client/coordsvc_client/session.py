@@ -47,7 +47,7 @@ class SessionClient:
         self._listeners: list[StateListener] = []
         self._streams: weakref.WeakSet[WatchStream] = weakref.WeakSet()
         self._state_queues: set[asyncio.Queue[State | None]] = set()
-        self._closed = False
+        self._closed = self._aborted = False
         self._closing: asyncio.Task[None] | None = None
         self._ending: Answer | None = None
         self.bodies: Bodies = Bodies()
@@ -164,25 +164,26 @@ class SessionClient:
                     self.link.flush()
                     await self.abort()
                 raise
-        if closing.cancelled():
-            await self._disconnect()  # as in `abort`
-        else:
+        if not closing.cancelled():  # else it was aborted
             closing.result()
 
     async def abort(self) -> None:
         """Close without waiting for bodies or a server; the session may be left to expire."""
         closing = self._begin_to_close()
+        self._aborted = True
         closing.cancel()
         try:
             await asyncio.wait([closing])
         finally:
-            await self._disconnect()  # the task may have had no first step
+            await self._disconnect()  # who is cancelled here does not wait for the task to do it
 
     def _begin_to_close(self) -> asyncio.Task[None]:
         """Return the task that closes: one of its own, since a caller's may be part of a body."""
         if self._closing is None:
             self._closed = True
-            self._closing = self.loop.create_task(self._close(), name="coordsvc-close")
+            steps = self._close()
+            steps.send(None)  # or a cancellation before its first step would skip all of it
+            self._closing = self.loop.create_task(steps, name="coordsvc-close")
             for stream in list(self._streams):
                 stream.client_closed()
             for queue in self._state_queues:
@@ -191,13 +192,27 @@ class SessionClient:
         return self._closing
 
     async def _close(self) -> None:
+        """Give way only to `abort`: a program that cancels all tasks wants its locks given back."""
+        until = self.loop.time() + CLOSE_MS / 1000
         try:
-            await asyncio.sleep(0)  # an eager task begins before the bodies have been told
-            if self.session > 0:
-                await self.bodies.wait(CLOSE_MS / 1000)
-                await self._ask_to_end()
+            while True:
+                try:
+                    await asyncio.sleep(0)  # up to here before there is a task
+                    return await self._end_session(until)
+                except asyncio.CancelledError:
+                    if self._aborted:
+                        raise
+                    assert self._closing is not None
+                    while self._closing.uncancel():  # or no timeout would be taken for one
+                        pass
         finally:
             await self._disconnect()
+
+    async def _end_session(self, until: float) -> None:
+        await asyncio.sleep(0)  # an eager task begins before the bodies have been told
+        if self.session > 0:
+            await self.bodies.wait(until - self.loop.time())
+            await asyncio.wait([self._ask_to_end()])
 
     def _ask_to_end(self) -> Answer:
         """Ask for the end of the session, unless that was done or there is none."""

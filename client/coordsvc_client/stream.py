@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
@@ -14,8 +14,6 @@ from coordsvc_client.inbox import Caller, Inbox, tell
 from coordsvc_client.interruption import Interruption
 from coordsvc_client.link import Link
 from coordsvc_client.model import Event
-from coordsvc_client.silence import NEVER
-from coordsvc_client.wire import ops
 
 
 class WatchStream:
@@ -173,35 +171,18 @@ class Batches:
 
     def __init__(self, stream: WatchStream, inbox: Inbox, most: int) -> None:
         self._stream = stream
-        self._inbox = inbox
+        self._waiting = inbox.events
         self._most = most
-        self._sure_until = 0
-        """By the client's clock: no lock can have run out before, whatever the loop has heard."""
 
     def __aiter__(self) -> Batches:
         """Return the iterator itself."""
         return self
 
     async def __anext__(self) -> list[Event]:
-        """Return at least one event; ask `due` before each is acted on."""
-        first, waiting = await anext(self._stream), self._inbox.events
-        self._note_lease()
-        return [first, *(waiting.popleft() for _ in range(min(len(waiting), self._most - 1)))]
-
-    def due(self) -> Coroutine[object, object, None] | None:
-        """Return what has to run on the loop before another event is acted on; for any thread.
-
-        After a pause of this process, who works through a batch is ahead of the loop's timers.
-        """
-        return None if self._inbox.link.clock() < self._sure_until else self._let_losses_pass()
-
-    async def _let_losses_pass(self) -> None:
-        await self._inbox.let_cancellation_pass()
-        self._note_lease()
-
-    def _note_lease(self) -> None:
-        talk = self._inbox.link.conversation
-        self._sure_until = NEVER if talk.session == ops.NO_SESSION else talk.lease.end()
+        """Return at least one event. Who takes them asks `Precedence.due` before each."""
+        first = await anext(self._stream)
+        more = min(len(self._waiting), self._most - 1)
+        return [first, *(self._waiting.popleft() for _ in range(more))]
 
     async def aclose(self) -> None:
         """End the watch."""

@@ -37,6 +37,7 @@ from coordsvc_client.model import (
     Seconds,
     Stat,
 )
+from coordsvc_client.precedence import Precedence
 from coordsvc_client.recipes import lock as locks
 from coordsvc_client.recipes.membership import Member, MemberData
 from coordsvc_client.silence import SILENCE_MS
@@ -71,6 +72,7 @@ class Client:
         self.aio = client
         """The asynchronous client, which lives in the loop's thread."""
         self._thread = thread
+        self._precedence = Precedence(client.link, client.bodies.stopping)
         self._closers: set[int] = set()
         thread.last = client.abort  # a write on its way is of unknown outcome then, not `Closed`
 
@@ -121,7 +123,8 @@ class Client:
 
     def nodes(self, path: str, *, consistency: Consistency = "linearizable") -> Iterator[Node]:
         """Yield the children of `path` with their data, in order of name."""
-        return self._thread.each_of(self.aio.node_pages(path, consistency=consistency))
+        pages = self.aio.node_pages(path, consistency=consistency)
+        return self._thread.each_of(pages, self._precedence.due)
 
     def create(
         self,
@@ -232,7 +235,7 @@ class Client:
                 raise Timeout("no server has taken the watch up in time", path=path) from None
 
         batches = self._thread.call(start()).batches(EVENTS_AT_ONCE_MAX)
-        return self._thread.each_of(batches, batches.due)
+        return self._thread.each_of(batches, self._precedence.due)
 
     def lock(
         self,

@@ -162,9 +162,16 @@ def test_a_full_disk_refuses_for_good_but_not_what_an_earlier_copy_may_have_done
     assert [code for code, _, _ in talk.answers] == [codes.DISK_FULL, codes.OUTCOME_UNKNOWN]
 
 
-def test_a_claim_that_may_have_got_its_lock_is_asked_for_until_that_is_known(open_talk):
+@pytest.mark.parametrize(
+    ("op", "args"),
+    [
+        (ops.ACQUIRE, ("/l", False, True, 0, "")),
+        (ops.CREATE, ("/me", b"", ops.EPHEMERAL, False, False, 0, [])),
+    ],
+)
+def test_what_the_session_may_have_got_is_asked_for_until_that_is_known(open_talk, op, args):
     talk = open_talk
-    talk.conversation.requests.mutate(ops.ACQUIRE, ("/l", False, True, 0, ""), talk.done)
+    talk.conversation.requests.mutate(op, args, talk.done)
     talk.sent()
     talk.conversation.end(0)
     talk.conversation.begin(0)
@@ -174,7 +181,7 @@ def test_a_claim_that_may_have_got_its_lock_is_asked_for_until_that_is_known(ope
     talk.say([1, codes.DISK_FULL, 0, "no room"])
     assert talk.answers == []
     talk.conversation.wake(10_000)
-    assert ops.ACQUIRE in [frame[0] for frame in talk.sent()]
+    assert op in [frame[0] for frame in talk.sent()]
     talk.say([1, codes.OK, 20, [ops.HELD, 20, 20, 0]])
     assert [code for code, _, _ in talk.answers] == [codes.OK]
 

@@ -1,11 +1,19 @@
 """A stream that calls a listener does what its iteration does."""
 
 import asyncio
-from unittest.mock import Mock
 
 import pytest
 
-from coordsvc_client import BadRequest, Closed, EventKind, LockLost, State, WatchStream, inbox
+from coordsvc_client import (
+    BadRequest,
+    Closed,
+    EventKind,
+    LockLost,
+    State,
+    WatchStream,
+    inbox,
+    precedence,
+)
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.client.fakecluster import FakeCluster
@@ -179,7 +187,7 @@ async def test_who_holds_no_lock_hears_on_while_another_task_cleans_up(consume):
         holding, _hearing = map(asyncio.ensure_future, (hold(), consume(events, heard.append)))
         await asyncio.sleep(1)
         arrive(cluster, c, *["/a"] * 100)
-        for _ in range(2 * inbox.TURNS_MAX):
+        for _ in range(2 * precedence.TURNS_MAX):
             await asyncio.sleep(0)
         assert (len(heard), holding.done()) == (100, False)
         with pytest.raises(LockLost):
@@ -203,20 +211,6 @@ async def test_who_has_his_task_cancelled_himself_hears_no_more_either(consume):
         held.on_lost(lambda: seen.append(c.state))
         await asyncio.wait({working})
         assert seen == ["event", State.LOST]
-
-
-@virtual
-async def test_a_cancellation_that_comes_while_another_is_let_pass_has_its_own_turns():
-    first, second, turns = Mock(), Mock(), []
-    async with await FakeCluster().connect() as c, c.watch("/a") as events:
-        box = events._inbox
-        box.stopping = [first]
-        passing = asyncio.ensure_future(box.let_cancellation_pass())
-        while not passing.done():
-            turns.append(await asyncio.sleep(0))
-            if len(turns) == inbox.TURNS_MAX:
-                box.stopping.append(second)
-        assert len(turns) > 2 * inbox.TURNS_MAX
 
 
 @virtual

@@ -4,6 +4,7 @@ How requests are answered is tested with the tree (test_client.py), on the same 
 """
 
 import asyncio
+import contextlib
 import inspect
 
 import anyio
@@ -147,3 +148,42 @@ async def test_closing_that_is_given_no_time_still_asks_for_the_end_of_the_sessi
             await asyncio.sleep(60)
     asked = [decode(body)[0] for body in FrameSplitter().split(b"".join(written))]
     assert (asked, pipe.open, c.is_closed) == ([ops.CLOSE], False, True)
+
+
+@pytest.mark.parametrize("spares_closer", [True, False])
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("turns", range(1, 8))
+@virtual
+async def test_closing_goes_on_when_a_program_cancels_all_its_tasks(turns, order, spares_closer):
+    cluster, before, sessions_meanwhile = FakeCluster(), asyncio.all_tasks(), []
+    c = await cluster.connect()
+
+    async def hold():
+        async with c.lock("/l"):
+            for _ in range(3):  # for the cancellation of closing, and for the program's
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.sleep(0.5)
+            sessions_meanwhile.append(len(cluster.sessions))
+
+    holder = asyncio.create_task(hold())
+    await asyncio.sleep(0.1)
+    closer = asyncio.create_task(c.close())
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    tasks = asyncio.all_tasks() - before
+    for task in sorted(tasks, key=asyncio.Task.get_name)[::order]:
+        if not (spares_closer and task is closer):
+            task.cancel()
+    await asyncio.gather(holder, *tasks, return_exceptions=True)
+    assert (sessions_meanwhile, len(cluster.sessions)) == ([1], 0)
+
+
+@virtual
+async def test_cancellations_do_not_make_closing_wait_longer_for_a_body():
+    c, loop = await FakeCluster().connect(), asyncio.get_running_loop()
+    c.bodies.runs_on("lock", 7)
+    closer, began = asyncio.create_task(c.close()), loop.time()
+    while not closer.done() and loop.time() < began + 10:
+        await asyncio.sleep(0.3)
+        c._closing.cancel()
+    assert 2 < loop.time() - began < 2.5

@@ -104,31 +104,25 @@ def test_events_that_wait_are_fetched_together(server):
         assert woken.call_count == 3
 
 
-def test_after_a_pause_the_loss_of_a_lock_is_told_before_an_event_that_was_fetched(server):
+def waiting_nodes(server, client, count):
+    server.answers[ops.CHILDREN] = (codes.OK, [[[f"n{n}", b"", STAT] for n in range(count)], 0])
+    return client.nodes("/")
+
+
+@pytest.mark.parametrize("waiting", [waiting_events, waiting_nodes])
+def test_after_a_pause_the_loss_of_a_lock_is_told_before_what_was_fetched(server, waiting):
     server.answers[ops.ACQUIRE] = (codes.OK, [ops.HELD, 9, 9, 0])
     with sync.connect(server.endpoint) as c:
         link, lost = c.aio.link, threading.Event()
         now = link.clock
         with pytest.raises(LockLost), c.lock("/l", on_lost=lost.set):
-            events = waiting_events(server, c, 3)
-            next(events)
+            items = waiting(server, c, 3)
+            next(items)
             link.clock = lambda: now() + 9_500
-            revision, was_told = next(events).revision, lost.is_set()
-        assert (revision, was_told) == (11, True)
-
-
-def test_fetched_events_cost_one_look_at_the_lease_each_time_it_would_have_ended(server):
-    server.answers[ops.STAT] = (codes.NO_NODE, None)
-    with sync.connect(server.endpoint) as c:
-        events, link = waiting_events(server, c, 10), c.aio.link
-        now = link.clock
-        next(events)
-        for later_ms in (2_000, 4_000, 6_000, 8_000, 10_000):
-            link.clock = lambda later_ms=later_ms: now() + later_ms
-            c.exists("/")  # its answer proves the session
-        with hand_overs(c) as woken:
-            assert len(list(islice(events, 9))) == 9
-        assert woken.call_count == 1
+            next(items)
+            was_told = lost.is_set()
+        assert was_told
+        assert next(items), "none was dropped for it"
 
 
 def test_a_client_without_a_session_has_no_lease_to_look_at(server):
