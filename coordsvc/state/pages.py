@@ -136,11 +136,15 @@ class Pages:
         """Those of them that may catch up."""
         self._history: object = None
 
-    def present(self, machine: StateMachine, path: str, node: Znode) -> Listing:
-        """Return a listing whose last cursor is the present one of `node`, which is at `path`."""
-        if machine.history.identity is not self._history:  # rebuilt, maybe since it was wrong
+    def follow(self, machine: StateMachine) -> None:
+        """Forget all if the state was rebuilt, maybe since it was wrong. Call it first."""
+        if machine.history.identity is not self._history:
             self._history = machine.history.identity
             self._latest.clear()
+            self._kept.clear()
+
+    def present(self, machine: StateMachine, path: str, node: Znode) -> Listing:
+        """Return a listing whose last cursor is the present one of `node`, which is at `path`."""
         listing = self._latest.get(path)
         if listing is not None and listing.catch_up(machine, node):
             self.keep(listing)

@@ -90,6 +90,7 @@ def children(
     """
     if _is_denied(machine, path, who):
         return codes.DENIED, None
+    pages.follow(machine)
     node = machine.tree.nodes.get(path)
     if cursor and (node is None or cursor_of(node) != cursor):
         listing = pages.find(path, cursor, who)

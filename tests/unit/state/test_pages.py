@@ -135,6 +135,14 @@ def test_a_rebuilt_state_is_sorted_anew(cell):
     assert parent.listing() is not first
 
 
+def test_what_was_listed_of_a_state_that_was_rebuilt_is_shown_no_more(cell):
+    parent = Parent(cell, 5)
+    cursor = parent.begin()
+    parent.add("later")
+    cell.machine = StateMachine.restore(cell.image())
+    assert parent.page(cursor=cursor) == codes.CURSOR_LOST, "it may have been wrong"
+
+
 @pytest.mark.parametrize("bound", [1, 20])
 def test_what_is_planted_stays_in_sight_beside_an_older_cursor(cell, monkeypatch, bound):
     monkeypatch.setattr(limits, "CURSOR_CHANGES_MAX", bound)
