@@ -187,3 +187,17 @@ async def test_cancellations_do_not_make_closing_wait_longer_for_a_body():
         await asyncio.sleep(0.3)
         c._closing.cancel()
     assert 2 < loop.time() - began < 2.5
+
+
+@pytest.mark.parametrize("is_closing", [False, True])
+@virtual
+async def test_an_abort_waits_for_no_body_and_leaves_the_session_to_expire(is_closing):
+    cluster, loop = FakeCluster(), asyncio.get_running_loop()
+    c = await cluster.connect()
+    c.bodies.runs_on("lock", 7)
+    closers = [asyncio.create_task(c.close())] if is_closing else []
+    await asyncio.sleep(0.1)
+    began = loop.time()
+    await asyncio.gather(c.abort(), *closers)
+    assert loop.time() - began < 0.1
+    assert (len(cluster.sessions), c.address) == (1, None)
