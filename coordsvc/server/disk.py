@@ -110,7 +110,7 @@ class LogWriter:
         try:
             if self._kernel is None or not self._write_here(jobs, self._kernel):
                 self._hand_over(jobs)
-        except (CoordsvcError, AssertionError, OSError) as error:
+        except Exception as error:  # noqa: BLE001 - also for want of memory: no batch would follow
             self._fail(error)
 
     # By the kernel.

@@ -165,6 +165,19 @@ async def test_room_that_lacks_in_the_middle_of_a_segment_is_waited_for_too(
     assert [first for first, _, _ in records(OsFiles(tmp_path)).records] == [1, 2, 3]
 
 
+async def test_no_memory_for_a_batch_that_follows_another_ends_the_log(real, monkeypatch):
+    def append(first, *rest, append=real.wal.append):
+        if first == 2:
+            raise MemoryError
+        append(first, *rest)
+
+    monkeypatch.setattr(WriteAheadLog, "append", staticmethod(append))
+    real.log.put([write(1)])
+    real.log.put([write(2)])
+    await real.until(lambda: real.errors)
+    assert (real.written, [type(error) for error in real.errors]) == (1, [Fatal])
+
+
 async def test_segments_that_cannot_be_removed_for_want_of_room_go_later(sim, monkeypatch):
     monkeypatch.setattr(module, "FULL_PAUSE_S", 0.02)
     refused = []
