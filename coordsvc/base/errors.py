@@ -11,6 +11,7 @@ not an exception at all (see vocabulary.codes).
     - DiskFull: no room; growth is refused until there is
     - Fatal: *ours*; one log line with the numbers, then the process ends
         - DiskFailed: a write or fsync failed; nothing is acknowledged after it
+            - Unreadable: a bad sector; in a snapshot it counts as damage
         - CorruptData: what is on disk is not what was written
         - VersionUnknown: the cluster has moved on to what this program cannot do
 """
@@ -49,6 +50,10 @@ class Fatal(CoordsvcError):
 
 class DiskFailed(Fatal):
     """A write, fsync or rename failed. The page cache can no longer be trusted."""
+
+
+class Unreadable(DiskFailed):
+    """The disk cannot return what is in a file: a bad sector, or a checksum of the file system."""
 
 
 class CorruptData(Fatal):

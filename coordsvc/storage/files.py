@@ -17,7 +17,12 @@ class File(Protocol):
     """
 
     def read_at(self, offset: int, size: int) -> bytes:
-        """Return up to `size` bytes from `offset`; fewer only at the end of the file."""
+        """Return up to `size` bytes from `offset`; fewer only at the end of the file.
+
+        Raises:
+            Unreadable: the disk has lost some of them.
+
+        """
 
     def write_at(self, offset: int, data: bytes) -> None:
         """Write all of `data` at `offset`, growing the file if needed.

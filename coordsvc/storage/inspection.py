@@ -15,7 +15,7 @@ from coordsvc.storage.files import Files
 from coordsvc.storage.framing import Record
 from coordsvc.storage.recovery import Found, RecoveredLog
 from coordsvc.storage.snapshot_format import Checker, SnapshotHead
-from coordsvc.storage.snapshots import READ_BYTES
+from coordsvc.storage.snapshots import READ_BYTES, read_piece
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,11 +176,12 @@ def _segment_report(
 
 
 def _examine_snapshot(files: Files, name: str) -> SnapshotReport:
-    checker = Checker(files.place_of(name))
+    place = files.place_of(name)
+    checker = Checker(place)
     file = files.open(name)
     offset = 0
     try:
-        while piece := file.read_at(offset, READ_BYTES):
+        while piece := read_piece(file, place, offset, READ_BYTES):
             checker.feed(piece)
             offset += len(piece)
         checker.finish()

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from coordsvc.base import limits
-from coordsvc.base.errors import DiskFailed, DiskFull
+from coordsvc.base.errors import DiskFailed, DiskFull, Unreadable
 from coordsvc.storage import shrinking
 
 NO_ROOM: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
@@ -181,4 +181,6 @@ def _refusal(
     text = f"{what} of {place}: {error.strerror or error}"
     if room_matters and error.errno in NO_ROOM:
         return DiskFull(text)
+    if what == "read" and error.errno == errno.EIO:
+        return Unreadable(text)
     return DiskFailed(text)

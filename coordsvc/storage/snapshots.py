@@ -6,12 +6,14 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from coordsvc.base import limits
-from coordsvc.base.errors import CorruptData, DiskFull
+from coordsvc.base.errors import CorruptData, DiskFull, Unreadable
 from coordsvc.base.ids import Index, Term
 from coordsvc.base.ports import Logger, SilentLogger
+from coordsvc.storage.damage import Damaged
 from coordsvc.storage.files import File, Files
 from coordsvc.storage.snapshot_format import Checker, Encoder, SnapshotHead, verify
 
@@ -127,8 +129,13 @@ class SnapshotReader:
         """Of the file, in bytes."""
 
     def read(self, offset: int, size: int) -> bytes:
-        """Return raw bytes of the file; what was read leaves the system's cache in steps."""
-        piece = self._file.read_at(offset, size)
+        """Return raw bytes of the file; what was read leaves the system's cache in steps.
+
+        Raises:
+            CorruptData: the disk cannot read them.
+
+        """
+        piece = read_piece(self._file, self._place, offset, size)
         end = offset + len(piece)
         if piece and (end == self.size or end // UNCACHE_BYTES > offset // UNCACHE_BYTES):
             self._file.uncache(before=end)
@@ -226,7 +233,8 @@ class SnapshotStore:
 
     def _remove_given_up(self) -> None:
         while self._given_up:
-            self._files.remove(self._given_up[-1])
+            if self._given_up[-1] in self._files.names():  # an operator may have made room
+                self._files.remove(self._given_up[-1])
             self._given_up.pop()
 
     def _remove_drafts(self) -> None:
@@ -238,7 +246,7 @@ class SnapshotStore:
     def _verify(self, name: str) -> None:
         file = self._files.open(name)
         try:
-            head = verify(_pieces(file.read_at), self._files.place_of(name))
+            head = _verify_file(file, self._files.place_of(name))
             size = file.size()
         except CorruptData as error:
             self.damaged.append(str(error))
@@ -276,7 +284,7 @@ class SnapshotStore:
         if self._files.free_bytes() < newest.size + limits.DISK_RESERVE_BYTES:
             file = self._files.open(newest.name)
             try:
-                verify(_pieces(file.read_at), self._files.place_of(newest.name))
+                _verify_file(file, self._files.place_of(newest.name))
             except CorruptData:
                 return  # who starts or is sent it will tell; the older one may serve yet
             finally:
@@ -337,6 +345,23 @@ class _Draft:
     def abort(self) -> None:
         self._file.close()
         self._give_up(self._draft)
+
+
+def read_piece(file: File, place: str, offset: int, size: int) -> bytes:
+    """Return bytes of the snapshot at `place`.
+
+    Raises:
+        Damaged: the disk cannot read them. As with wrong bytes, another snapshot may serve.
+
+    """
+    try:
+        return file.read_at(offset, size)
+    except Unreadable as error:
+        raise Damaged(place, offset, f"the next {size} bytes cannot be read") from error
+
+
+def _verify_file(file: File, place: str) -> SnapshotHead:
+    return verify(_pieces(partial(read_piece, file, place)), place)
 
 
 def _name_of(index: Index, term: Term) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass, field
 
-from coordsvc.base.errors import DiskFailed, DiskFull
+from coordsvc.base.errors import DiskFailed, DiskFull, Unreadable
 
 SECTOR = 512
 PIECES = 3
@@ -97,6 +97,8 @@ class SimFile:
 
     def read_at(self, offset: int, size: int) -> bytes:
         self._check()
+        if self._name in self._files.unreadable:
+            raise Unreadable(f"read of {self._name}: simulated")
         return bytes(self._inode.content[offset : offset + size])
 
     def write_at(self, offset: int, data: bytes) -> None:
@@ -199,6 +201,8 @@ class SimFiles:
         so many more find some. None: they need none."""
         self.fail_syncs = False
         self.fail_writes = False
+        self.unreadable: set[str] = set()
+        """The files that have a bad sector."""
         self.misdirect_next: int | None = None
         """By how many bytes the next write lands elsewhere."""
         self.uncached: list[str] = []

@@ -90,7 +90,9 @@ async def _send(
         await _copy(reader, response, partial(found_damaged, file))
     except ConnectionError as error:  # who hangs up is no error of this node
         untangle(error)
-    except TimeoutError:
+    except (TimeoutError, CorruptData) as error:
+        if isinstance(error, CorruptData):  # there is nothing to send in its place
+            found_damaged(file, error)
         if request.transport is not None:
             request.transport.abort()
     return response

@@ -8,7 +8,7 @@ import os
 
 import pytest
 
-from coordsvc.base.errors import DiskFailed, DiskFull
+from coordsvc.base.errors import DiskFailed, DiskFull, Unreadable
 from coordsvc.storage.os_files import OsFiles
 
 
@@ -59,6 +59,14 @@ def test_a_failed_write_or_read_is_a_failed_disk(file, monkeypatch):
     monkeypatch.setattr(os, "pread", refusing(errno.EIO))
     with pytest.raises(DiskFailed, match="read of "):
         file.read_at(0, 1)
+
+
+@pytest.mark.parametrize(("code", "kind"), [(errno.EIO, Unreadable), (errno.ENOMEM, DiskFailed)])
+def test_only_a_bad_sector_makes_a_file_unreadable(file, monkeypatch, code, kind):
+    monkeypatch.setattr(os, "pread", refusing(code))
+    with pytest.raises(DiskFailed) as raised:
+        file.read_at(0, 1)
+    assert raised.type is kind
 
 
 def test_short_writes_and_reads_are_continued(file, monkeypatch):

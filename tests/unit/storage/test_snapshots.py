@@ -10,6 +10,7 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull
+from coordsvc.storage.inspection import examine_snapshots
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshot_format import CHUNK_BYTES_MAX
 from coordsvc.storage.snapshots import UNCACHE_BYTES, SnapshotStore
@@ -155,12 +156,13 @@ def test_an_aborted_draft_leaves_nothing_and_can_begin_again():
     assert len(files.names()) == 1
 
 
-def test_a_damaged_newest_gives_way_to_the_older_one_and_is_told():
+@pytest.mark.parametrize("is_unreadable", [False, True])
+def test_a_damaged_newest_gives_way_to_the_older_one_and_is_told(is_unreadable):
     files = disk()
     store = SnapshotStore.open(files)
     written(store, 10)
     newest = written(store, 20)
-    files.flip_bit(newest.name, 50)
+    files.unreadable.add(newest.name) if is_unreadable else files.flip_bit(newest.name, 50)
     log = Log()
     store = SnapshotStore.open(files, log)
     latest = store.latest()
@@ -249,6 +251,30 @@ def test_giving_up_needs_no_room_and_a_later_draft_of_that_name_is_left_alone():
     store.receive(20, 1).abort()
     assert files.names() != []
     assert [writer.commit().name] == files.names()
+
+
+def test_a_draft_that_waits_for_room_may_be_removed_by_hand():
+    files = disk()
+    store = SnapshotStore.open(files)
+    given_up = store.begin(10, 1, b"")
+    files.copies_left = 0
+    given_up.abort()
+    files.copies_left = None
+    files.remove(*files.names())
+    assert [written(store, 20).name] == files.names()
+
+
+def test_a_bad_sector_is_damage_to_who_reads_inspects_or_needs_room():
+    files = disk()
+    store = SnapshotStore.open(files)
+    older, newest = written(store, 10), written(store, 20)
+    files.unreadable.add(newest.name)
+    with pytest.raises(CorruptData, match="cannot be read"):
+        store.open_file(newest).read(0, 10)
+    assert [each.damage is None for each in examine_snapshots(files)] == [True, False]
+    files.capacity = 100_000
+    store.receive(30, 1).abort()
+    assert older.name in files.names()
 
 
 def test_a_good_snapshot_is_not_given_up_for_a_damaged_one():

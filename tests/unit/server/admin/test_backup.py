@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import os
+from unittest.mock import patch
 
+import aiohttp
 import pytest
 
 from coordsvc.offline.restore import read_backup
@@ -39,6 +43,23 @@ async def test_after_a_damaged_backup_comes_a_good_one_although_nothing_was_writ
     assert await (await node.http.get("/v1/snapshot")).read() != good, "the client finds out"
     assert await (await node.http.get("/v1/snapshot")).read() == good
     assert place.read_bytes() == good, "and a start would find it"
+
+
+async def test_after_a_backup_that_met_a_bad_sector_comes_a_good_one(node):
+    await node.create("/a", b"x" * 1000)
+    good = await (await node.http.get("/v1/snapshot")).read()
+    (place,) = (node.server.folder.path / "snapshots").iterdir()
+    bad = place.stat().st_ino
+
+    def pread(descriptor, *rest, pread=os.pread):
+        if os.fstat(descriptor).st_ino == bad:
+            raise OSError(errno.EIO, "Input/output error")
+        return pread(descriptor, *rest)
+
+    with patch("os.pread", pread):
+        with pytest.raises(aiohttp.ClientError):
+            await (await node.http.get("/v1/snapshot")).read()
+        assert await (await node.http.get("/v1/snapshot")).read() == good
 
 
 async def test_writes_go_on_during_backups(node):
