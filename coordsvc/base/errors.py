@@ -11,7 +11,7 @@ not an exception at all (see vocabulary.codes).
     - DiskFull: no room; growth is refused until there is
     - Fatal: *ours*; one log line with the numbers, then the process ends
         - DiskFailed: a write or fsync failed; nothing is acknowledged after it
-            - Unreadable: a bad sector; in a snapshot it counts as damage
+            - Unreadable: a bad sector; a node takes a snapshot with one for damaged
         - CorruptData: what is on disk is not what was written
         - VersionUnknown: the cluster has moved on to what this program cannot do
 """

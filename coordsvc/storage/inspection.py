@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from coordsvc.base.errors import SetupError
+from coordsvc.base.errors import SetupError, Unreadable
 from coordsvc.storage import framing, recovery, segment
 from coordsvc.storage.damage import Damaged
 from coordsvc.storage.files import Files
 from coordsvc.storage.framing import Record
 from coordsvc.storage.recovery import Found, RecoveredLog
 from coordsvc.storage.snapshot_format import Checker, SnapshotHead
-from coordsvc.storage.snapshots import READ_BYTES, read_piece
+from coordsvc.storage.snapshots import READ_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,12 @@ def examine_log(files: Files, *, salt: int, first: int = 0) -> LogReport:
 
 
 def examine_snapshots(files: Files) -> list[SnapshotReport]:
-    """Read all snapshots, oldest first."""
+    """Read all snapshots, oldest first.
+
+    Raises:
+        Unreadable: the disk cannot read one.
+
+    """
     return [_examine_snapshot(files, n) for n in files.names() if n.endswith(".snap")]
 
 
@@ -176,17 +181,18 @@ def _segment_report(
 
 
 def _examine_snapshot(files: Files, name: str) -> SnapshotReport:
-    place = files.place_of(name)
-    checker = Checker(place)
+    checker = Checker(files.place_of(name))
     file = files.open(name)
     offset = 0
     try:
-        while piece := read_piece(file, place, offset, READ_BYTES):
+        while piece := file.read_at(offset, READ_BYTES):
             checker.feed(piece)
             offset += len(piece)
         checker.finish()
     except Damaged as damage:
         return SnapshotReport(name, file.size(), checker.head, damage)
+    except Unreadable as error:  # it may pass, and on a verdict of damage entries are given up
+        raise Unreadable(f"{error}. Try again; if it stays so, move this file away.") from error
     finally:
         file.close()
     return SnapshotReport(name, offset, checker.head, None)

@@ -135,7 +135,7 @@ class SnapshotReader:
             CorruptData: the disk cannot read them.
 
         """
-        piece = read_piece(self._file, self._place, offset, size)
+        piece = _read_piece(self._file, self._place, offset, size)
         end = offset + len(piece)
         if piece and (end == self.size or end // UNCACHE_BYTES > offset // UNCACHE_BYTES):
             self._file.uncache(before=end)
@@ -347,7 +347,7 @@ class _Draft:
         self._give_up(self._draft)
 
 
-def read_piece(file: File, place: str, offset: int, size: int) -> bytes:
+def _read_piece(file: File, place: str, offset: int, size: int) -> bytes:
     """Return bytes of the snapshot at `place`.
 
     Raises:
@@ -361,7 +361,7 @@ def read_piece(file: File, place: str, offset: int, size: int) -> bytes:
 
 
 def _verify_file(file: File, place: str) -> SnapshotHead:
-    return verify(_pieces(partial(read_piece, file, place)), place)
+    return verify(_pieces(partial(_read_piece, file, place)), place)
 
 
 def _name_of(index: Index, term: Term) -> str:

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coordsvc.base.errors import CorruptData
+from coordsvc.base.errors import CorruptData, Unreadable
 from coordsvc.storage import segment
 from coordsvc.storage.inspection import examine_log, examine_snapshots
 from coordsvc.storage.os_files import OsFiles
@@ -151,6 +151,13 @@ def test_inspection_and_recovery_never_disagree(tmp_path_factory, data):
         assert report.damage == []
         assert found.records == report.log.records
         assert found.state == report.log.state
+
+
+def test_a_snapshot_that_cannot_be_read_gets_no_verdict_on_which_entries_would_be_given_up():
+    files = SimFiles(random.Random(1))
+    files.unreadable.add(SnapshotStore.open(files).begin(5, 2, b"").commit().name)
+    with pytest.raises(Unreadable, match=r"\.snap.*Try again"):
+        examine_snapshots(files)
 
 
 def test_snapshots_are_told_good_or_damaged(tmp_path):

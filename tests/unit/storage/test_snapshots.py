@@ -10,7 +10,6 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull
-from coordsvc.storage.inspection import examine_snapshots
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.snapshot_format import CHUNK_BYTES_MAX
 from coordsvc.storage.snapshots import UNCACHE_BYTES, SnapshotStore
@@ -264,14 +263,13 @@ def test_a_draft_that_waits_for_room_may_be_removed_by_hand():
     assert [written(store, 20).name] == files.names()
 
 
-def test_a_bad_sector_is_damage_to_who_reads_inspects_or_needs_room():
+def test_a_bad_sector_is_damage_to_who_reads_or_needs_room():
     files = disk()
     store = SnapshotStore.open(files)
     older, newest = written(store, 10), written(store, 20)
     files.unreadable.add(newest.name)
     with pytest.raises(CorruptData, match="cannot be read"):
         store.open_file(newest).read(0, 10)
-    assert [each.damage is None for each in examine_snapshots(files)] == [True, False]
     files.capacity = 100_000
     store.receive(30, 1).abort()
     assert older.name in files.names()
