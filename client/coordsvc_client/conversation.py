@@ -285,7 +285,7 @@ class Conversation(Standing):
         elif code == codes.DISK_FULL and request.maybe and _takes_for_the_session(request):
             # An earlier copy may have got what nobody would give back if that were not found out;
             # what the server remembers of it is answered when there is room again.
-            self._retry(request, code, now)
+            self.requests.retry(request, code, now)  # here: all servers have the alarm
             return
         elif code == codes.DISK_FULL and request.maybe:
             code = codes.OUTCOME_UNKNOWN  # this copy was refused; an earlier one may get through

@@ -202,9 +202,8 @@ class SessionClient:
                 except asyncio.CancelledError:
                     if self._aborted:
                         raise
-                    assert self._closing is not None
-                    while self._closing.uncancel():  # or no timeout would be taken for one
-                        pass
+                    if self._do_what_is_due(until):
+                        return None
         finally:
             await self._disconnect()
 
@@ -213,6 +212,14 @@ class SessionClient:
         if self.session > 0:
             await self.bodies.wait(until - self.loop.time())
             await asyncio.wait([self._ask_to_end()])
+
+    def _do_what_is_due(self, until: float) -> bool:
+        """Get on without waiting, as each turn may bring a cancellation; True: all is done."""
+        assert self._closing is not None
+        while self._closing.uncancel():  # or no timeout would be taken for one
+            pass
+        is_due = not self.bodies.are_awaited or self.loop.time() >= until
+        return is_due and self._ask_to_end().done()
 
     def _ask_to_end(self) -> Answer:
         """Ask for the end of the session, unless that was done or there is none."""

@@ -178,10 +178,12 @@ def test_what_the_session_may_have_got_is_asked_for_until_that_is_known(open_tal
     talk.sent()
     talk.welcome(session=7)
     talk.sent()
-    talk.say([1, codes.DISK_FULL, 0, "no room"])
-    assert talk.answers == []
-    talk.conversation.wake(10_000)
-    assert op in [frame[0] for frame in talk.sent()]
+    for _ in range(10):
+        talk.say([1, codes.DISK_FULL, 0, "no room"])
+        assert talk.answers == []
+        assert talk.conversation.farewell is None, "all servers have the alarm"
+        talk.conversation.requests.wake(10_000)
+        assert op in [frame[0] for frame in talk.sent()]
     talk.say([1, codes.OK, 20, [ops.HELD, 20, 20, 0]])
     assert [code for code, _, _ in talk.answers] == [codes.OK]
 

@@ -201,3 +201,18 @@ async def test_an_abort_waits_for_no_body_and_leaves_the_session_to_expire(is_cl
     await asyncio.gather(c.abort(), *closers)
     assert loop.time() - began < 0.1
     assert (len(cluster.sessions), c.address) == (1, None)
+
+
+@pytest.mark.parametrize(("has_body", "took_s"), [(False, 0), (True, 2)])
+@virtual
+async def test_closing_ends_although_it_is_cancelled_in_every_turn(has_body, took_s):
+    cluster, loop = FakeCluster(), asyncio.get_running_loop()
+    c = await cluster.connect()
+    if has_body:
+        c.bodies.runs_on("lock", 7)
+    closer, began = asyncio.create_task(c.close()), loop.time()
+    while not closer.done() and loop.time() < began + 10:
+        await asyncio.sleep(0)
+        loop.jumping.now += 0.001
+        c._closing.cancel()
+    assert (round(loop.time() - began), len(cluster.sessions)) == (took_s, 0)
