@@ -212,6 +212,8 @@ def main() -> int:
         parser().error("--awaited goes with --against or --beside; `client` shows both ways")
     elif options.event_loop != EVENT_LOOPS[0]:
         parser().error("--event-loop goes with --against or --beside")
+    if options.folder is not None and not options.folder.is_dir():
+        parser().error(f"--folder {options.folder} is no folder: make it first")
     raise_file_limit()
     signal.signal(signal.SIGTERM, _end)
     print(describe_machine() + ("; compiled" if is_compiled() else ""), flush=True)

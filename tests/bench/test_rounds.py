@@ -299,6 +299,15 @@ def test_a_way_to_ask_is_refused_where_it_would_change_nothing(
     assert f"{words[0]} goes with --against" in capsys.readouterr().err
 
 
+def test_a_folder_that_is_not_there_is_named(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("sys.argv", ["bench", "limits", "--folder", "/not/there"])
+    with pytest.raises(SystemExit):
+        main()
+    assert "--folder /not/there is no folder" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("event_loop", ["uvloop", "asyncio"])
 def test_the_load_generator_runs_on_the_event_loop_that_is_asked_for(event_loop: str) -> None:
     with LoadGenerator(event_loop=event_loop) as generator:
