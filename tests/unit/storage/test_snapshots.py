@@ -237,27 +237,29 @@ def test_an_old_one_that_cannot_be_removed_for_want_of_room_goes_later(monkeypat
     assert len(files.names()) == 2
 
 
-def test_giving_up_needs_no_room_and_a_later_draft_of_that_name_is_left_alone():
+def with_a_draft_left_over():
+    """Return a disk that has no room even to remove the draft for index 10, and its store."""
     files = disk()
     store = SnapshotStore.open(files)
     given_up = store.begin(10, 1, b"")
     files.copies_left = 0
     given_up.abort()
+    return files, store
+
+
+def test_giving_up_needs_no_room_and_a_later_draft_of_that_name_is_left_alone():
+    files, store = with_a_draft_left_over()
     with pytest.raises(DiskFull):
         store.begin(10, 1, b"")
     files.copies_left = None
     writer = store.begin(10, 1, b"")
     store.receive(20, 1).abort()
-    assert files.names() != []
+    assert len(files.names()) == 1
     assert [writer.commit().name] == files.names()
 
 
 def test_a_draft_that_waits_for_room_may_be_removed_by_hand():
-    files = disk()
-    store = SnapshotStore.open(files)
-    given_up = store.begin(10, 1, b"")
-    files.copies_left = 0
-    given_up.abort()
+    files, store = with_a_draft_left_over()
     files.copies_left = None
     files.remove(*files.names())
     assert [written(store, 20).name] == files.names()
