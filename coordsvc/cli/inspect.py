@@ -15,6 +15,7 @@ import click
 from coordsvc.base.errors import CoordsvcError
 from coordsvc.cli.main import DAMAGED_EXIT, SETUP_EXIT
 from coordsvc.cli.output import print_json, print_line, print_rows
+from coordsvc.cli.streams import tell
 from coordsvc.offline.inspection import FolderReport, inspect_folder, views
 from coordsvc.offline.repair import Action, mend, plan_of
 from coordsvc.storage.layout import DataFolder
@@ -45,7 +46,7 @@ def _opened(path: Path, *, only_to_read: bool = False) -> Iterator[DataFolder]:
         folder = DataFolder.open_existing(path, only_to_read=only_to_read)
         yield folder
     except CoordsvcError as error:
-        click.echo(f"coordsvc: {error}", err=True)
+        tell(f"coordsvc: {error}")
         sys.exit(SETUP_EXIT)
     finally:
         if folder is not None:

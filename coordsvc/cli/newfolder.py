@@ -12,6 +12,7 @@ import click
 from coordsvc.base import limits
 from coordsvc.base.errors import CoordsvcError, CorruptData
 from coordsvc.cli.main import DAMAGED_EXIT, SETUP_EXIT
+from coordsvc.cli.streams import tell
 from coordsvc.replica.restoration import REVISION_BUMP
 from coordsvc.server import options
 from coordsvc.server.options import Option
@@ -68,5 +69,5 @@ def failing() -> Iterator[None]:
     try:
         yield
     except CoordsvcError as error:
-        click.echo(f"coordsvc: {error}", err=True)
+        tell(f"coordsvc: {error}")
         sys.exit(DAMAGED_EXIT if isinstance(error, CorruptData) else SETUP_EXIT)

@@ -13,6 +13,7 @@ import click
 from coordsvc.base.errors import NotNow, SetupError
 from coordsvc.cli.main import OTHER_EXIT, SETUP_EXIT
 from coordsvc.cli.settings import node_parameters, resolve_or_exit
+from coordsvc.cli.streams import tell
 
 
 @click.command(params=node_parameters())
@@ -29,7 +30,7 @@ def serve(config: Path | None, zoo_cfg: Path | None, **given: str | bool | None)
     try:
         code = run(resolved.settings, resolved.warnings)
     except SetupError as error:
-        click.echo(f"coordsvc: {error}", err=True)
+        tell(f"coordsvc: {error}")
         code = OTHER_EXIT if isinstance(error, NotNow) else SETUP_EXIT
     sys.exit(code)
 

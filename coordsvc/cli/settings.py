@@ -13,6 +13,7 @@ import click
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.cli.main import SETUP_EXIT
+from coordsvc.cli.streams import tell
 from coordsvc.server.certificates import Certificates
 from coordsvc.server.config import Resolved, resolve
 from coordsvc.server.options import OPTIONS, Option
@@ -62,7 +63,7 @@ def resolve_or_exit(
         return resolve(flags=flags, environment=os.environ, file=config, zoo_cfg=zoo_cfg)
     except SetupError as error:
         for line in str(error).splitlines():
-            click.echo(f"coordsvc: {line}", err=True)
+            tell(f"coordsvc: {line}")
         raise SystemExit(SETUP_EXIT) from None
 
 
@@ -78,7 +79,7 @@ def show(
 ) -> None:
     """Print the settings as a TOML file that can be used as one."""
     resolved = resolve_or_exit(config, zoo_cfg, given)
-    _tell(resolved.warnings)
+    _warn(resolved.warnings)
     for choice in resolved.choices:
         line = f"{choice.option.name} = {_toml_of(choice.text)}"
         click.echo(f"{line:<48} # {choice.origin}" if origin else line)
@@ -91,20 +92,20 @@ def check(config: Path | None, zoo_cfg: Path | None, **given: str | bool | None)
     What of a zoo.cfg is not honoured is told as well.
     """
     resolved = resolve_or_exit(config, zoo_cfg, given)
-    _tell(resolved.warnings)
+    _warn(resolved.warnings)
     try:
         certificates = Certificates(resolved.settings, SilentLogger())
     except SetupError as error:
-        click.echo(f"coordsvc: {error}", err=True)
+        tell(f"coordsvc: {error}")
         raise SystemExit(SETUP_EXIT) from None
-    _tell(certificates.doubts())
+    _warn(certificates.doubts())
     if certificates.first_end_s < time.time():
-        _tell(["a certificate of this node has expired: nobody who checks it will connect"])
+        _warn(["a certificate of this node has expired: nobody who checks it will connect"])
 
 
-def _tell(warnings: Iterable[str]) -> None:
+def _warn(warnings: Iterable[str]) -> None:
     for warning in warnings:
-        click.echo(f"coordsvc: warning: {warning}", err=True)
+        tell(f"coordsvc: warning: {warning}")
 
 
 def _toml_of(text: str) -> str:

@@ -11,9 +11,11 @@ import json
 import logging
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import ModuleType
-from typing import Final, TextIO, cast
+from typing import Final, cast
+
+from coordsvc.server.log_outlet import LogOutlet
 
 
 @contextlib.contextmanager
@@ -46,31 +48,49 @@ _WRITTEN_IN_VAIN: Final = "SSL connection is closed"
 """The loop warns so of each record for a client that has just left, before it tells anybody."""
 
 
-class _Lines(structlog.WriteLogger):
-    """Drops what nobody takes: a node outlives the reader of its log, and a disk full of logs."""
+class _Lines:
+    """What structlog hands a finished line to."""
 
-    def msg(self, message: str) -> None:
-        """Write a line, if that can be."""
-        with contextlib.suppress(OSError):
-            super().msg(message)
-
-    debug = info = warning = error = critical = msg
+    def __init__(self, write: Callable[[str], None]) -> None:
+        self.debug = self.info = self.warning = self.error = self.critical = write
 
 
-def set_up(*, level: str, form: str, node: str, stream: TextIO) -> FilteringBoundLogger:
+@contextlib.contextmanager
+def of_process(*, level: str, form: str, node: str) -> Iterator[FilteringBoundLogger]:
+    """Log to stderr, whose reader may stall or go away; see `set_up` for the arguments.
+
+    Raises:
+        NotNow: the system gives no more threads.
+
+    """
+    outlet = LogOutlet(sys.stderr)
+    logger = set_up(
+        level=level, form=form, node=node, write=outlet.write, is_terminal=sys.stderr.isatty()
+    )
+    outlet.on_gap = lambda count: logger.error("log lines dropped", lines=count)
+    try:
+        yield logger
+    finally:
+        outlet.finish()
+
+
+def set_up(
+    *, level: str, form: str, node: str, write: Callable[[str], None], is_terminal: bool = False
+) -> FilteringBoundLogger:
     """Return the logger of this process, and lead the standard library's loggers into it.
 
     Args:
         level: a name of LEVELS; lines below it cost next to nothing.
         form: `json`, `text`, or `auto` for text on a terminal and JSON elsewhere.
         node: bound to every line.
-        stream: where the lines go.
+        write: takes a line, without its end.
+        is_terminal: whether the lines go to one.
 
     """
-    as_text = form == "text" or (form == "auto" and stream.isatty())
+    as_text = form == "text" or (form == "auto" and is_terminal)
     logger: FilteringBoundLogger = structlog.wrap_logger(
-        _Lines(stream),
-        processors=_text_processors(stream) if as_text else _json_processors(),
+        _Lines(write),
+        processors=_text_processors(is_terminal=is_terminal) if as_text else _json_processors(),
         wrapper_class=structlog.make_filtering_bound_logger(LEVELS[level]),
         context_class=dict,
         node=node,
@@ -90,8 +110,8 @@ def _json_processors() -> list[Processor]:
     ]
 
 
-def _text_processors(stream: TextIO) -> list[Processor]:
-    coloured = stream.isatty() and not os.environ.get("NO_COLOR")
+def _text_processors(*, is_terminal: bool) -> list[Processor]:
+    coloured = is_terminal and not os.environ.get("NO_COLOR")
     return [
         structlog.processors.add_log_level,
         structlog.processors.TimeStamper(fmt="%H:%M:%S.%f", utc=False, key="timestamp"),

@@ -98,16 +98,19 @@ def run(settings: Settings, warnings: Sequence[str] = ()) -> int:
         SetupError: it cannot start like this; the text says what to do.
 
     """
-    log = logs.set_up(
-        level=settings.log_level, form=settings.log_format, node=settings.node, stream=sys.stderr
-    )
-    for warning in warnings:
-        log.warning("settings", notice=warning)
     allocator.give_back_what_is_freed()
     descriptors.raise_limit()
-    descriptors.enlarge_table()
+    descriptors.enlarge_table()  # before the first thread, which is that of the log's lines
     if not settings.http_tls:
         tls.do_without_system_authorities()
+    level, form = settings.log_level, settings.log_format
+    with logs.of_process(level=level, form=form, node=settings.node) as log:
+        for warning in warnings:
+            log.warning("settings", notice=warning)
+        return _run_loop(settings, log)
+
+
+def _run_loop(settings: Settings, log: Logger) -> int:
     runner = asyncio.Runner(loop_factory=_loop_factory())
     try:
         return runner.run(serve(settings, log))

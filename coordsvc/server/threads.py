@@ -8,6 +8,7 @@ do nothing about, and the job is queued all the same.
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
@@ -30,10 +31,27 @@ def started_pool(name: str, threads: int = 1) -> ThreadPoolExecutor:
             pool.submit(all_run.wait)  # an idle one would be used again
     except RuntimeError as error:
         pool.shutdown(wait=False)
-        raise NotNow(
-            f"cannot start a thread for {name}: raise the limit on processes (pids.max, TasksMax,"
-            " ulimit -u), or end some"
-        ) from error
+        raise _none_for(name) from error
     finally:
         all_run.set()
     return pool
+
+
+def start_unawaited(name: str, work: Callable[[], None]) -> None:
+    """Start a thread that the end of the process does not wait for.
+
+    Raises:
+        NotNow: the system gives no more threads.
+
+    """
+    try:
+        threading.Thread(target=work, name=name, daemon=True).start()
+    except RuntimeError as error:
+        raise _none_for(name) from error
+
+
+def _none_for(name: str) -> NotNow:
+    return NotNow(
+        f"cannot start a thread for {name}: raise the limit on processes (pids.max, TasksMax,"
+        " ulimit -u), or end some"
+    )

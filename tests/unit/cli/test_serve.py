@@ -78,3 +78,14 @@ def test_a_signal_ends_it_well_before_it_serves(number, stage, tmp_path):
     command = [sys.executable, "-c", STARTING, str(int(number)), stage]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=15, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (0, b"", b"")
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [("serve", "--log-level", "loud"), ("serve", "--data-dir", "/dev/null"), ("inspect", ".")],
+)
+def test_a_stderr_that_takes_nothing_leaves_the_exit_code_as_it_is(arguments, tmp_path):
+    command = [sys.executable, "-m", "coordsvc", *arguments]
+    with Path("/dev/full").open("wb") as full:
+        done = subprocess.run(command, cwd=tmp_path, stderr=full, timeout=30, check=False)
+    assert done.returncode == 2

@@ -1,15 +1,17 @@
-import errno
 import io
 import json
 import logging
 import subprocess
 import sys
 import warnings
+from functools import partial
+from pathlib import Path
 
 import pytest
 
 from coordsvc.base.ports import Logger
-from coordsvc.server.logs import hidden, set_up
+from coordsvc.server import logs
+from coordsvc.server.logs import hidden
 
 
 class Terminal(io.StringIO):
@@ -24,6 +26,10 @@ def _standard_logging_as_before():
     yield
     root.handlers[:], root.level = handlers, level
     logging.captureWarnings(capture=False)
+
+
+def set_up(*, stream, **how):
+    return logs.set_up(write=partial(print, file=stream), is_terminal=stream.isatty(), **how)
 
 
 def lines(stream):
@@ -55,23 +61,6 @@ def test_text_without_colour_where_nobody_sees_it_or_wants_it(stream, monkeypatc
     set_up(level="info", form="text", node="n1", stream=stream).info("ready", port=1)
     assert "\x1b[" not in stream.getvalue()
     assert "port=1" in stream.getvalue()
-
-
-def test_a_line_that_nobody_takes_harms_nobody():
-    class Full(io.StringIO):
-        full = True
-
-        def flush(self):
-            if self.full:
-                raise OSError(errno.ENOSPC, "no room")
-
-    stream = Full()
-    log = set_up(level="debug", form="json", node="n1", stream=stream)
-    for tell in (log.debug, log.info, log.warning, log.error, log.exception, logging.error):
-        tell("the leader is gone")
-    stream.full = False
-    log.info("there is room again")
-    assert lines(stream)[-1]["event"] == "there is room again"
 
 
 def test_lines_below_the_level_are_dropped():
@@ -116,6 +105,41 @@ def test_an_exception_is_one_line_without_the_values_of_variables():
     (line,) = lines(stream)
     assert "ValueError: invalid literal" in line["exception"]
     assert secret not in stream.getvalue()
+
+
+LOGGING = """
+import logging, sys
+from coordsvc.server import logs
+
+with logs.of_process(level="debug", form="json", node="n1") as log:
+    for tell in (log.debug, log.info, log.warning, log.error, log.exception, logging.error):
+        for _ in range(int(sys.argv[1])):
+            tell("x" * 1000)
+    print("goes on", flush=True)
+"""
+
+
+def logging_process(lines_of_a_kind, stderr):
+    command = [sys.executable, "-E", "-c", LOGGING, str(lines_of_a_kind)]  # -E: stderr has a buffer
+    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=stderr, text=True)
+
+
+def test_a_line_that_nobody_takes_harms_neither_the_process_nor_its_exit_code():
+    with Path("/dev/full").open("wb") as full, logging_process(1, full) as process:
+        assert process.communicate(timeout=30)[0] == "goes on\n"
+    assert process.returncode == 0
+
+
+def test_nor_does_a_reader_that_has_stalled():
+    with logging_process(500, subprocess.PIPE) as process:
+        assert process.wait(timeout=30) == 0
+
+
+def test_a_reader_that_comes_back_is_told_how_many_lines_it_has_missed():
+    with logging_process(500, subprocess.PIPE) as process:
+        assert process.stdout.readline() == "goes on\n"
+        *kept, last = map(json.loads, process.stderr.readlines())
+    assert (last["event"], last["lines"]) == ("log lines dropped", 3000 - len(kept))
 
 
 WITHOUT_RICH = """

@@ -6,7 +6,7 @@ from unittest.mock import patch
 import pytest
 
 from coordsvc.base.errors import NotNow
-from coordsvc.server.threads import started_pool
+from coordsvc.server.threads import start_unawaited, started_pool
 
 
 def test_all_work_at_once_when_the_system_gives_no_more():
@@ -30,3 +30,8 @@ def test_who_gets_only_some_is_told_what_to_do_and_keeps_none(monkeypatch):
     started[0].join(10)
     assert not started[0].is_alive()
     assert "raise the limit on processes" in str(caught.value)
+
+
+def test_and_so_for_a_thread_that_nobody_awaits():
+    with patch("threading.Thread.start", side_effect=RuntimeError), pytest.raises(NotNow):
+        start_unawaited("x", print)
