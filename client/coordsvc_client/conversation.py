@@ -59,7 +59,6 @@ class Conversation(Standing):
 
     __slots__ = (
         "_connected",
-        "_failed",
         "_hello_at",
         "_hello_wait_ms",
         "_may_send",
@@ -106,7 +105,6 @@ class Conversation(Standing):
         self._may_send: bool = False
         self._hello_at = -1
         self._hello_wait_ms = HELLO_WAIT_MS
-        self._failed: Exception | None = None  # what a callback raised
 
     @property
     def is_idle(self) -> bool:
@@ -187,10 +185,7 @@ class Conversation(Standing):
     # What arrives.
 
     def receive_data(self, data: bytes, now: int) -> None:
-        """Take bytes from the server; call back for every answer and event in them.
-
-        An error in a callback is raised when everything was heard.
-        """
+        """Take bytes from the server; call back for every answer and event in them."""
         self.claims.now = now
         try:
             bodies = self._splitter.split(data)
@@ -205,9 +200,6 @@ class Conversation(Standing):
             self._lose_session(self._session_end)
         self.silence.heard(now, waiting=self.requests.in_flight > 0)
         self.update_state(now)
-        if self._failed is not None:
-            failed, self._failed = self._failed, None
-            raise failed
 
     def _receive_frame(self, messages: object, now: int) -> None:
         if type(messages) is not list:
@@ -277,8 +269,10 @@ class Conversation(Standing):
             if request.consistency <= ops.LINEARIZABLE:
                 self.lease.prove(request.sent_at)
         elif code == codes.SESSION_EXPIRED:
-            self._receive_session_expired(request, value)
-            return
+            self._note_session_expired()
+            if request.consistency != MUTATION:
+                return
+            code, revision = codes.OUTCOME_UNKNOWN if request.maybe else code, 0
         elif code in RETRIED:
             self._retry(request, code, now)
             return
@@ -292,16 +286,12 @@ class Conversation(Standing):
         self.requests.close(request)
         try:
             request.done(code, revision, value)
-        except Exception as error:  # noqa: BLE001 - the user's own; what follows must be heard too
-            self._failed = self._failed or error
+        except BaseException as error:  # noqa: BLE001 - the user's; what follows must be heard too
+            self.requests.on_error(request.done, error)
 
-    def _receive_session_expired(self, request: Request, value: object) -> None:
+    def _note_session_expired(self) -> None:
         if self.session != ops.NO_SESSION:  # which has tried to write, and stays a reader
             self._session_end = codes.SESSION_EXPIRED
-        if request.consistency == MUTATION:
-            self.requests.close(request)
-            code = codes.OUTCOME_UNKNOWN if request.maybe else codes.SESSION_EXPIRED
-            request.done(code, 0, value)
 
     def _retry(self, request: Request, code: int, now: int) -> None:
         """Ask again a little later, or elsewhere if this server keeps on refusing."""
@@ -363,12 +353,7 @@ class Conversation(Standing):
 
     def wake(self, now: int) -> None:
         """Do what is due: retries, deadlines, pings, doubts of the server, end of the lease."""
-        try:
-            self.requests.wake(now)
-        finally:  # whatever a callback of the user's did
-            self._wake_connection(now)
-
-    def _wake_connection(self, now: int) -> None:
+        self.requests.wake(now)
         if self.silence.wake(now):
             self._knock()
         if self.welcomed:

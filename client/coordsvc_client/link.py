@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc_client.clock import clock_ms
@@ -16,7 +17,7 @@ from coordsvc_client.connection import Connection, Owner
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.endpoints import Address, Endpoints
 from coordsvc_client.lease import WAKE_MS_MAX
-from coordsvc_client.listeners import call
+from coordsvc_client.listeners import call, report
 from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
 from coordsvc_client.route import CONNECT_S, Route
 from coordsvc_client.tcp import Dial
@@ -59,6 +60,8 @@ class Link(Owner):
         self._route = Route(self, conversation, endpoints, dial=dial, connect_s_max=connect_s_max)
         self._prefer_leader = prefer_leader
         self._loop = asyncio.get_running_loop()
+        # Later, since the program's handler of errors may end it: all that has come is heard first.
+        conversation.requests.on_error = partial(self._loop.call_soon, report)
         self._closed = False
         self._flush_due = False
         self._woken = 0  # tasks, since bytes came last
@@ -167,7 +170,7 @@ class Link(Owner):
                 self._serve(self.connection, now)
             elif self._connecting.cancelled() and not self._closed:
                 self._connecting = self._begin_to_connect()
-        finally:  # whatever a callback of the user's did: the lease goes on to run out
+        finally:  # whatever has happened: the lease goes on to run out
             at = self._timer_at
             if at > conversation.requests.due or not now < at <= now + conversation.calm_ms:
                 self._set_timer()

@@ -47,6 +47,10 @@ def ignore(_code: int, _revision: int, _value: object) -> None:
     """Hear an answer that changes nothing."""
 
 
+def _raise(_done: Done, error: BaseException) -> None:
+    raise error
+
+
 class Request:
     """One request on its way to its answer."""
 
@@ -110,9 +114,11 @@ class RequestQueue:
         "_round",
         "_serial",
         "_shrunk_until",
+        "_unfit",
         "due",
         "in_flight",
         "next_round",
+        "on_error",
         "open",
         "unsent",
     )
@@ -129,6 +135,7 @@ class RequestQueue:
         """Reads for whose answers the server had no room, and those asked since; for `fill` too."""
         self._round: list[Request] = []  # the reads on the wire when the first was refused
         self._delayed: list[tuple[int, int, Request]] = []
+        self._unfit: list[tuple[Request, int, str]] = []  # for any server; with code and text
         self._long: deque[tuple[Request, int]] = deque()  # sent, with their sizes; some are back
         self._long_bytes = 0
         self._long_bytes_max = WINDOW_BYTES
@@ -140,6 +147,8 @@ class RequestQueue:
         self._next_sweep = NEVER
         self.due: int = NEVER
         """When to call `wake` at the latest."""
+        self.on_error: Callable[[Done, BaseException], object] = _raise
+        """Takes what a callback has raised. Unless this returns, what follows goes unheard."""
 
     def read(
         self,
@@ -298,9 +307,9 @@ class RequestQueue:
         self._is_held = False
 
     def _refuse(self, request: Request, code: int, text: str) -> None:
-        """End a request that no server could take."""
-        self.close(request)
-        request.done(code, 0, text)
+        """Have `wake` end what no server could take: else who asks again keeps `fill` for ever."""
+        self._unfit.append((request, code, text))
+        self.due = 0
 
     def _floor(self) -> int:
         """Return the lowest serial of a mutation that has no answer yet; there is one."""
@@ -354,7 +363,7 @@ class RequestQueue:
         self._long_bytes = 0
         self.next_round, self._round = [], []
         self._delayed.clear()
-        self.due = self._next_sweep
+        self.due = 0 if self._unfit else self._next_sweep
         for request in list(self.open.values()):
             if request.bound:
                 self.close(request)
@@ -376,11 +385,7 @@ class RequestQueue:
         self._end(list(self.open.values()), code, text)
 
     def _end(self, requests: list[Request], code: int, text: str | None) -> None:
-        """Answer with `code`, or OUTCOME_UNKNOWN where a server may have done it.
-
-        An error in a callback is raised when all have been called.
-        """
-        failed: Exception | None = None
+        """Answer with `code`, or OUTCOME_UNKNOWN where a server may have done it."""
         for request in requests:
             if not request.open:
                 continue  # withdrawn by one who was called back
@@ -392,13 +397,14 @@ class RequestQueue:
                 self.close(request)
             try:
                 done(codes.OUTCOME_UNKNOWN if unknown else code, 0, text)
-            except Exception as error:  # noqa: BLE001 - the user's own; all others must hear too
-                failed = failed or error
-        if failed is not None:
-            raise failed
+            except BaseException as error:  # noqa: BLE001 - the user's; all others must hear too
+                self.on_error(done, error)
 
     def wake(self, now: int) -> None:
-        """Line up what is to be tried again; give up what is past its deadline."""
+        """Line up what is to be tried again; give up what is past its deadline, or unfit."""
+        unfit, self._unfit = self._unfit, []
+        for request, code, text in unfit:
+            self._end([request], code, text)
         while self._delayed and self._delayed[0][0] <= now:
             self.unsent.append(heapq.heappop(self._delayed)[2])
             if self.unsent[-1].op == ops.PING:  # all others may be waiting for its answer
@@ -409,9 +415,7 @@ class RequestQueue:
 
     def _sweep(self, now: int) -> None:
         late = [request for request in self.open.values() if request.deadline <= now]
-        try:
-            self._end(late, codes.TIMED_OUT, None)
-        finally:
-            self._tidy()
-            first = min((r.deadline for r in self.open.values()), default=NEVER)
-            self._next_sweep = max(first, now + len(self.open) // SWEPT_PER_MS)
+        self._end(late, codes.TIMED_OUT, None)
+        self._tidy()
+        first = min((r.deadline for r in self.open.values()), default=NEVER)
+        self._next_sweep = max(first, now + len(self.open) // SWEPT_PER_MS)

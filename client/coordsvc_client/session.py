@@ -151,6 +151,7 @@ class SessionClient:
         """
         if self._closing is not None and self._closing.done():
             return
+        self.check_loop()
         closer = asyncio.current_task()
         assert closer is not None, "a coroutine runs in a task"
         with self.bodies.closing(closer):
@@ -169,6 +170,7 @@ class SessionClient:
 
     async def abort(self) -> None:
         """Close without waiting for bodies or a server; the session may be left to expire."""
+        self.check_loop()
         closing = self._begin_to_close()
         self._aborted = True
         closing.cancel()
@@ -255,6 +257,7 @@ class SessionClient:
         """Ask without a future: `done(code, revision, value)` is called once, from the loop.
 
         Paths are the cluster's own, without regard to a chroot. For load generators.
+        Nothing in `args` may change until then. What `done` raises goes to the loop's handler.
         """
         within_ms = self.timeout_ms if timeout_ms is None else timeout_ms
         self.link.submit(op, args, done, consistency, within_ms)
@@ -294,7 +297,7 @@ class SessionClient:
         request = self.link.submit(op, args, done, level, self._timeout_ms(timeout))
         try:
             code, revision, value = await (answer if given_up is None else asyncio.shield(answer))
-        except asyncio.CancelledError:
+        except (asyncio.CancelledError, RuntimeError):  # the latter in another event loop
             if given_up is None:
                 requests.withdraw(request)
             else:

@@ -158,7 +158,7 @@ class WatchStream:
 
     def client_closed(self) -> None:
         """Note that the client is closed: whoever iterates gets `Closed`."""
-        self._inbox.watch = None
+        self._inbox.stop()
         self._inbox.fault = Closed("the client has been closed")
         self._inbox.wake()
 

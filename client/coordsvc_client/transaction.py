@@ -114,7 +114,7 @@ class Txn:
             OutcomeUnknown: nobody could be asked in time whether it was done.
 
         """
-        args = (self._conditions, self._then, self._otherwise)
+        args = (self._conditions[:], self._then[:], self._otherwise[:])  # read when they are sent
         revision, value = await self._send(args, timeout)
         succeeded, outcomes = cast("tuple[bool, list[tuple[int, object]]]", value)
         branch = self._then if succeeded else self._otherwise

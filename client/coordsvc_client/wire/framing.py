@@ -19,8 +19,10 @@ ANSWER_BYTES_MAX: Final = 2 * FRAME_BYTES_MAX
 """The same of what a server sends: a transaction is answered with names longer than it gave."""
 
 _packer: Final = msgpack.Packer(use_bin_type=True, autoreset=True)
-pack: Final[Callable[[object], bytes]] = _packer.pack
-"""Encode one value. Shared: the packer keeps no state between calls."""
+pack: Final[Callable[[object], bytes]] = (
+    msgpack.packb if type(_packer).__module__ == "msgpack.fallback" else _packer.pack
+)
+"""Encode one value, in any thread: the packer is shared only if it is in C, and not interrupted."""
 _length: Final = struct.Struct("!I").unpack_from
 head_of: Final[Callable[[int], bytes]] = struct.Struct("!I").pack
 """What stands before a body of so many bytes."""

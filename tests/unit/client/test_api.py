@@ -4,6 +4,7 @@ import pytest
 
 import coordsvc_client
 from coordsvc_client import connect
+from coordsvc_client.wire import ops
 
 
 async def test_connect_can_be_awaited_or_entered(server, monkeypatch):
@@ -42,6 +43,23 @@ async def test_a_time_without_end_is_refused_before_anything_is_connected(server
     assert server.hellos == [], "nobody could close such a client"
 
 
+async def test_the_error_of_a_callback_is_reported_and_costs_no_connection(server):
+    """asyncio takes what comes out of a protocol for the connection's end, and hides an OSError."""
+    loop = asyncio.get_running_loop()
+    reported = loop.create_future()
+    loop.set_exception_handler(lambda _, context: reported.set_result(context["exception"]))
+
+    def wrong(*_):
+        raise FileNotFoundError
+
+    async with connect(server.endpoint) as client:
+        connection = client.link.connection
+        client.submit(ops.PING, (), wrong)
+        assert type(await asyncio.wait_for(reported, 10)) is FileNotFoundError
+        await client.request(ops.PING, ())
+        assert client.link.connection is connection
+
+
 def test_a_client_of_another_event_loop_says_so_where_one_would_wait_for_ever(server):
     async def use(client):
         async with asyncio.timeout(2):
@@ -49,6 +67,12 @@ def test_a_client_of_another_event_loop_says_so_where_one_would_wait_for_ever(se
                 await client.lock("/l").__aenter__()
             with pytest.raises(RuntimeError, match="another event loop"):
                 await anext(client.watch("/"))
+            for end in (client.close, client.abort):
+                with pytest.raises(RuntimeError, match="another event loop"):
+                    await end()
+            with pytest.raises(RuntimeError, match="different loop"):
+                await client.put("/a", b"")
+            assert not client.link.conversation.requests.open, "it would be done all the same"
 
     with asyncio.Runner() as first:
         client = first.run(connect(server.endpoint)._connect())

@@ -426,6 +426,8 @@ def test_nothing_that_begins_later_is_due_before_the_calm_is_over(open_talk):
 def test_the_error_of_a_callback_at_its_deadline_does_not_put_the_end_of_the_lease_off(open_talk):
     conversation = open_talk.conversation
     conversation.requests.read(ops.GET, ("/a",), lambda *_: 1 / 0, deadline=5)
-    with pytest.raises(ZeroDivisionError):
-        conversation.wake(10_000)
+    errors = []
+    conversation.requests.on_error = lambda _done, error: errors.append(type(error))
+    conversation.wake(10_000)
+    assert errors == [ZeroDivisionError]
     assert conversation.state is State.LOST

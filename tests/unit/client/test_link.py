@@ -181,23 +181,25 @@ async def test_a_closed_client_sets_no_timer_any_more():
     assert [code for code, *_ in answers] == [codes.TIMED_OUT]
 
 
+@pytest.mark.parametrize("kind", [KeyError, asyncio.CancelledError])
 @virtual
-async def test_the_error_of_a_callback_does_not_keep_others_from_hearing_that_all_is_over():
-    cluster = FakeCluster()
+async def test_the_error_of_a_callback_does_not_keep_others_from_hearing_that_all_is_over(kind):
+    cluster, errors = FakeCluster(), []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
     c = await cluster.connect()
     held = await c.lock("/l").__aenter__()
     lost = []
     held.on_lost(lambda: lost.append(1))
 
     def wrong(*_):
-        raise KeyError("the user's own")
+        raise kind("the user's own")
 
     cluster.intercept = lambda _pipe, request: request[0] == ops.GET
     c.submit(ops.GET, ("/",), wrong)
     asking = asyncio.ensure_future(c.get("/"))
     await asyncio.sleep(0.1)
-    with pytest.raises(KeyError):
-        await c.close()
+    await c.close()
+    assert [type(each["exception"]) for each in errors] == [kind]
     assert lost == [1]
     with pytest.raises(Closed):
         await asyncio.wait_for(asking, 1)

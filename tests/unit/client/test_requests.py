@@ -347,6 +347,7 @@ def test_what_cannot_be_put_into_words_is_refused_and_holds_nothing_up(wrong):
     queue.read(ops.GET, (wrong,), record(answers))
     queue.read(ops.PING, (), record(answers))
     assert [frame[:2] for frame in sent(queue)] == [[ops.CLOSE, 2], [ops.PING, 4]]
+    queue.wake(queue.due)
     assert answers == [codes.BAD_ARGUMENTS] * 2
     assert queue.in_flight == 2
     assert sent(queue) == []
@@ -358,8 +359,25 @@ def test_what_no_server_would_take_is_not_sent_again_and_again():
     queue.read(ops.PING, (), record(answers))
     assert [frame[0] for frame in sent(queue)] == [ops.PING]
     queue.requeue()
-    sent(queue)
+    assert queue.due == 0
+    assert [frame[0] for frame in sent(queue)] == [ops.PING]
+    queue.wake(0)
     assert answers == [codes.TOO_LARGE]
+
+
+def test_who_is_refused_and_asks_again_keeps_nothing_else_from_running():
+    queue, answers = RequestQueue(), []
+
+    def again(*answer):
+        answers.append(answer)
+        if len(answers) < 100:
+            queue.mutate(ops.PUT, (object(),), again)
+
+    queue.mutate(ops.PUT, (object(),), again)
+    for turns in (1, 2):
+        assert sent(queue) == []
+        queue.wake(0)
+        assert len(answers) == turns
 
 
 def test_an_insistent_request_outlives_its_deadline_and_calls_back_once():

@@ -6,6 +6,7 @@ How requests are answered is tested with the tree (test_client.py), on the same 
 import asyncio
 import contextlib
 import inspect
+from unittest.mock import patch
 
 import anyio
 import pytest
@@ -17,6 +18,7 @@ from coordsvc_client import (
     NoNode,
     State,
     TransactionFailed,
+    listeners,
 )
 from coordsvc_client.client import TreeClient
 from coordsvc_client.session import SessionClient
@@ -57,11 +59,12 @@ async def test_whoever_follows_the_states_sees_the_end():
     assert await asyncio.wait_for(following, 10) == [State.LOST]
 
 
+@pytest.mark.parametrize("kind", [KeyError, asyncio.CancelledError, SystemExit])
 @virtual
-async def test_an_error_in_a_callback_keeps_nothing_from_being_heard():
+async def test_an_error_in_a_callback_keeps_nothing_from_being_heard(kind):
     cluster = FakeCluster()
     errors = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
+    asyncio.get_running_loop().set_exception_handler(lambda _, it: errors.append(it["exception"]))
 
     def break_the_lock(pipe, request):
         """Answer, and tell in the same bytes that an operator took the lock away."""
@@ -75,16 +78,16 @@ async def test_an_error_in_a_callback_keeps_nothing_from_being_heard():
         return True
 
     def fail(*_):
-        raise KeyError("the caller's own")
+        raise kind("the caller's own")
 
     async with await cluster.connect() as c:
         await c.create("/l")
-        with pytest.raises(LockLost):
+        with patch.object(listeners, "_raise", errors.append), pytest.raises(LockLost):
             async with c.lock("/l"):
                 cluster.intercept = break_the_lock
                 c.submit(ops.STAT, ("/",), fail)
                 await asyncio.sleep(60)
-    assert [type(each["exception"]) for each in errors] == [KeyError]
+    assert [type(each) for each in errors] == [kind]
 
 
 @pytest.mark.parametrize("turns", range(10))

@@ -1,4 +1,6 @@
 import asyncio
+import contextlib
+from itertools import pairwise
 
 import pytest
 
@@ -64,6 +66,29 @@ async def test_a_consumer_that_is_too_slow_gets_what_fitted_and_then_a_resync():
         assert (await anext(events)).kind is EventKind.RESYNC
         await c.create("/later")
         assert (await anext(events)).path == "/later"
+
+
+@virtual
+async def test_no_event_follows_a_gap_while_the_client_closes():
+    cluster = FakeCluster()
+    c = await cluster.connect()
+    events = await c.watch("/", recursive=True).__aenter__()
+    create_many(cluster, c, inbox.QUEUE_MAX - 1)
+    await asyncio.sleep(0.1)
+    cluster.intercept = lambda _pipe, request: request[0] in (ops.CLOSE, ops.UNWATCH)
+    closing, seen = asyncio.create_task(c.close()), []
+    for names in ((), ("/fits", "/does-not"), ("/fits-again",)):
+        for name in names:
+            cluster.revision += 1
+            cluster.do_create(c.session, name, b"", 0, False, False, 0, [])
+        await asyncio.sleep(0.1)
+        if names:
+            seen.append(await anext(events))
+    await closing
+    with contextlib.suppress(Closed):
+        while True:
+            seen.append(await anext(events))
+    assert {later.revision - event.revision for event, later in pairwise(seen)} == {1}
 
 
 async def polled(events):

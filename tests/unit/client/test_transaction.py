@@ -64,3 +64,13 @@ def test_a_node_is_of_one_kind():
     assert kind_of(ephemeral=False, container=True, ttl=None) == ops.CONTAINER
     with pytest.raises(ValueError, match="one of them"):
         kind_of(ephemeral=True, container=False, ttl=5)
+
+
+async def test_what_is_added_after_the_commit_has_begun_is_no_part_of_it():
+    async def send(args, _timeout):
+        txn.when_exists("/b").delete("/b").otherwise().delete("/c")
+        assert [len(each) for each in args] == [0, 1, 0]
+        return 9, [True, [[0, None]]]
+
+    txn = Txn(send, Chroot(""))
+    await txn.delete("/a").commit()

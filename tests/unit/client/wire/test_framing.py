@@ -1,5 +1,8 @@
 import contextlib
 import itertools
+import os
+import subprocess
+import sys
 
 import msgpack
 import pytest
@@ -148,3 +151,20 @@ def test_short_and_long_frames_have_the_same_head_and_limit():
         assert FrameSplitter().split(frame[:-1]) == []
         with pytest.raises(FrameError):
             FrameSplitter(size - 1).split(frame)
+
+
+INTERRUPTED = """
+from coordsvc_client.wire.framing import decode, pack
+
+class Interrupted(list):
+    def __getitem__(self, at):
+        assert decode(pack("theirs")) == "theirs"  # as another thread may at any time
+        return super().__getitem__(at)
+
+assert decode(pack(Interrupted(["ours"]))) == ["ours"]
+"""
+
+
+def test_where_msgpack_is_plain_python_threads_do_not_pack_into_one_another():
+    environment = {**os.environ, "MSGPACK_PUREPYTHON": "1"}
+    subprocess.run([sys.executable, "-c", INTERRUPTED], env=environment, check=True)
