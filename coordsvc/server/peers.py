@@ -278,9 +278,12 @@ class PeerSocket(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Greet, if this side dialled."""
         self._transport = transport = cast("asyncio.Transport", transport)  # uvloop's is not one
-        sock = transport.get_extra_info("socket")
-        if sock is not None:
-            _watch_over(sock)
+        try:
+            _watch_over(transport.get_extra_info("socket"))
+        except OSError as error:  # uvloop would log it, and leave the connection open and unread
+            self._links.refused(self._dialled, f"its socket cannot be set up: {error}")
+            self.abort()
+            return
         transport.set_write_buffer_limits(high=UNSENT_BYTES_MAX)
         self.secure = transport.get_extra_info("sslcontext") is not None
         if self._patience is None:
@@ -477,8 +480,10 @@ class PeerSocket(asyncio.Protocol):
             self._transport.close()
 
 
-def _watch_over(sock: socket.socket) -> None:
+def _watch_over(sock: socket.socket | None) -> None:
     """Have the kernel end a connection whose other side is silently gone, within seconds."""
+    if sock is None:
+        return
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     watch_over(sock, idle_s=2, interval_s=1, probes=3)
     option = getattr(socket, "TCP_USER_TIMEOUT", None)  # not on every platform

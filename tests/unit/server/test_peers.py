@@ -2,10 +2,12 @@
 
 import asyncio
 import contextlib
+import errno
 import itertools
 import os
 
 import pytest
+import uvloop
 
 from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import Heartbeat
@@ -90,6 +92,27 @@ async def test_members_meet_although_each_lookup_takes_longer_than_an_attempt(po
         await names.answer_first("b.test")
         await a.until(lambda: a.told)
         await finish(a, b)
+
+
+def test_a_call_whose_socket_cannot_be_set_up_is_made_again(ports, monkeypatch):
+    errors = [OSError(errno.ENOBUFS, "no room") for _ in range(2)]
+
+    def watch_over(_sock, **_):
+        if errors:
+            raise errors.pop()
+
+    async def meet():
+        a, b = End("a", ports), End("b", ports)
+        b.book.places["a"] = []
+        await b.start()
+        await a.start()
+        try:
+            await a.until(lambda: a.told)
+        finally:
+            await finish(a, b)
+
+    monkeypatch.setattr(module, "watch_over", watch_over)
+    uvloop.run(meet())
 
 
 async def test_a_link_that_breaks_is_told_of_and_made_again(pair):
