@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import json
 import os
@@ -20,7 +21,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from coordsvc.base.errors import DiskFailed, SetupError
+from coordsvc.base.errors import DiskFailed, NotNow, SetupError
 from coordsvc.base.ids import NodeId
 from coordsvc.storage.os_files import NO_ROOM, OsFiles
 
@@ -35,6 +36,8 @@ _FILE_MODE: Final = 0o600
 # What may lie in a folder that is not ours yet: the rest of an interrupted first start, and what
 # a file system puts into its root.
 _HARMLESS: Final = frozenset({_LOCK, _DRAFT, "lost+found"})
+_OF_THE_DISK: Final = frozenset({errno.EIO, errno.ENOLCK, errno.ESTALE})
+"""Faults that may pass; the last two are a file server's."""
 _AFRESH: Final = (
     "move the data folder away, start with an empty one and --join, and have the others take the "
     "node in afresh: coordctl members replace NODE."
@@ -119,8 +122,11 @@ class DataFolder:
             SetupError: it is no data folder, is in use, or was written by a newer program.
 
         """
-        if not (path / _IDENTITY).is_file():
-            raise SetupError(f"{path}: is no data folder: there is no {_IDENTITY}")
+        try:
+            if not (path / _IDENTITY).is_file():
+                raise SetupError(f"{path}: is no data folder: there is no {_IDENTITY}")
+        except OSError as error:
+            raise _unusable(path, error) from error
         return cls._opened(path, lambda: _present(path), only_to_read=only_to_read)
 
     @classmethod
@@ -213,13 +219,15 @@ class DataFolder:
 
 
 def _unusable(path: Path, error: OSError) -> SetupError:
+    what = f"{path}: cannot be used as a data folder: {error.strerror or error}"
+    if error.errno in _OF_THE_DISK:
+        return NotNow(f"{what}. Look at its disk and how it is mounted, and try again.")
     advice = "Give the user who runs this process the right to write there"
     if error.errno in NO_ROOM:
         advice = "Make room on its disk"
-    return SetupError(
-        f"{path}: cannot be used as a data folder: {error.strerror or error}. {advice}, "
-        "or choose another folder."
-    )
+    elif error.errno == errno.EROFS:
+        advice = "Have its disk mounted for writing (after errors the kernel may have ended that)"
+    return SetupError(f"{what}. {advice}, or choose another folder for a new node.")
 
 
 def _make_folder(path: Path) -> None:

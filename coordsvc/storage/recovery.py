@@ -11,12 +11,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
+from typing import Final
 
-from coordsvc.base.errors import CorruptData
+from coordsvc.base.errors import CorruptData, Unreadable
 from coordsvc.storage import framing, segment
 from coordsvc.storage.files import File, Files
 from coordsvc.storage.framing import Record
 from coordsvc.storage.segment import Active, Sealed, SegmentHeader
+
+_PAST_A_BAD_SECTOR: Final = (
+    "Try again. If it stays so, start the node with an empty folder on a sound disk and --join, "
+    "and have it taken in afresh with `coordctl members replace NAME`. If no other member is left, "
+    "copy each file with ddrescue, and give the copy to `coordsvc force-new-cluster`, not to a "
+    "node: its last entries may be lost without a trace."
+)
 
 
 @dataclass(slots=True)
@@ -98,9 +106,17 @@ def _live_numbers(files: Files, salt: int) -> Sequence[int]:
 def _header(files: Files, number: int, salt: int) -> SegmentHeader:
     name = segment.name_of(number)
     file = files.open(name)
-    data = file.read_at(0, segment.HEADER_BYTES)
+    data = _beginning(file, segment.HEADER_BYTES)
     file.close()
     return segment.decode_header(data, salt=salt, number=number, place=files.place_of(name))
+
+
+def _beginning(file: File, size: int) -> bytes:
+    """Read it. Zeros for a lost sector could pass for a torn tail, so nothing reads past one."""
+    try:
+        return file.read_at(0, size)
+    except Unreadable as error:
+        raise Unreadable(f"{error}. {_PAST_A_BAD_SECTOR}") from error
 
 
 def read_segment(files: Files, number: int, salt: int) -> Found:
@@ -108,12 +124,13 @@ def read_segment(files: Files, number: int, salt: int) -> Found:
 
     Raises:
         CorruptData, SetupError: by its header.
+        Unreadable: the disk cannot read it.
 
     """
     name = segment.name_of(number)
     place = files.place_of(name)
     file = files.open(name)
-    buffer = file.read_at(0, file.size())
+    buffer = _beginning(file, file.size())
     header = segment.decode_header(buffer, salt=salt, number=number, place=place)
     return Found(header, name, place, file, buffer, framing.seed_of(salt=salt, segment=number))
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import pytest
 
-from coordsvc.base.errors import SetupError
+from coordsvc.base.errors import NotNow, SetupError
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.os_files import OsFiles
 from coordsvc.storage.wal import WriteAheadLog
@@ -154,7 +154,9 @@ def test_a_full_disk_does_not_keep_a_node_from_starting(path, monkeypatch):
     assert opened(path).identity == folder.identity
 
 
-@pytest.mark.parametrize(("code", "advice"), [(28, "Make room"), (13, "the right to write")])
+@pytest.mark.parametrize(
+    ("code", "advice"), [(28, "Make room"), (13, "the right to write"), (30, "mounted for writing")]
+)
 def test_a_folder_that_cannot_be_made_is_refused_with_fitting_advice(
     tmp_path, monkeypatch, code, advice
 ):
@@ -164,6 +166,17 @@ def test_a_folder_that_cannot_be_made_is_refused_with_fitting_advice(
     monkeypatch.setattr("os.mkdir", fail)
     with pytest.raises(SetupError, match=advice):
         opened(tmp_path / "new")
+
+
+@pytest.mark.parametrize("call", ["pathlib.Path.is_file", "pathlib.Path.read_bytes", "fcntl.flock"])
+def test_a_disk_that_fails_is_tried_again_and_no_matter_of_rights(path, monkeypatch, call):
+    def fail(*_):
+        raise OSError(5, "Input/output error")
+
+    opened(path).close()
+    with monkeypatch.context() as patch, pytest.raises(NotNow, match="Look at its disk"):
+        patch.setattr(call, fail)
+        DataFolder.open_existing(path)
 
 
 def test_a_full_disk_does_not_keep_a_folder_from_being_locked(path, monkeypatch):

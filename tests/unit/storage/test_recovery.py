@@ -7,9 +7,9 @@ from contextlib import suppress
 
 import pytest
 
-from coordsvc.base.errors import CorruptData
+from coordsvc.base.errors import CorruptData, Unreadable
 from coordsvc.storage import framing, segment
-from coordsvc.storage.recovery import recover
+from coordsvc.storage.recovery import read_segment, recover
 from coordsvc.storage.segment import Active, SegmentHeader
 from tests.sim.disk import PowerLoss, SimFiles
 
@@ -171,3 +171,13 @@ def test_the_tail_is_durable_before_anything_is_built_on_it():
     assert recover(files, salt=7)[0].last_index == 2
     files.crash()
     assert recover(files, salt=7)[0].last_index == 2
+
+
+def test_a_segment_that_cannot_be_read_is_told_with_the_ways_out():
+    files = disk()
+    put(files, 1, entry(1))
+    files.unreadable.add(segment.name_of(1))
+    with pytest.raises(Unreadable, match=r"1\.log.*members replace.*force-new-cluster"):
+        recover(files, salt=7)
+    with pytest.raises(Unreadable, match=r"1\.log.*members replace.*force-new-cluster"):
+        read_segment(files, 1, 7)
