@@ -92,6 +92,13 @@ class Inbox(Precedence):
             self.watch = None
             self.link.poke()
 
+    def end(self, fault: CoordError) -> None:
+        """Take no more events. The server is not told: the end of the session must not wait."""
+        if self.watch is not None:
+            self.link.conversation.watches.forget(self.watch)
+        self.watch, self.fault = None, fault
+        self.wake()
+
     def resume(self) -> None:
         """Set the watch up again if it was cut, when all before the cut has been taken."""
         if self.watch is None:

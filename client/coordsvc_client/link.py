@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from functools import partial
 from typing import Final, TypeAlias
 
 from coordsvc_client.clock import clock_ms
@@ -60,8 +59,7 @@ class Link(Owner):
         self._route = Route(self, conversation, endpoints, dial=dial, connect_s_max=connect_s_max)
         self._prefer_leader = prefer_leader
         self._loop = asyncio.get_running_loop()
-        # Later, since the program's handler of errors may end it: all that has come is heard first.
-        conversation.requests.on_error = partial(self._loop.call_soon, report)
+        conversation.requests.on_error = _report_soon
         self._closed = False
         self._flush_due = False
         self._woken = 0  # tasks, since bytes came last
@@ -263,3 +261,8 @@ class Link(Owner):
     def _learn_servers(self) -> None:
         self._known_servers = self.conversation.cluster.servers
         self._endpoints.learn(self._known_servers)
+
+
+def _report_soon(done: Done, error: BaseException) -> None:
+    """Wait until all that has come is heard: the program's handler of errors may end it."""
+    asyncio.get_running_loop().call_soon(report, done, error)

@@ -158,9 +158,7 @@ class WatchStream:
 
     def client_closed(self) -> None:
         """Note that the client is closed: whoever iterates gets `Closed`."""
-        self._inbox.stop()
-        self._inbox.fault = Closed("the client has been closed")
-        self._inbox.wake()
+        self._inbox.end(Closed("the client has been closed"))
 
 
 class Batches:

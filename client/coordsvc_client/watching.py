@@ -163,9 +163,13 @@ class WatchTable:
 
     def remove(self, watch: Watch) -> None:
         """End a watch. It delivers nothing from now on."""
-        self._all.pop(watch, None)
-        if self._by_id.pop(watch.id, None) is not None and watch.established:
+        if self.forget(watch) and watch.established:
             self._disarm(watch.id)
+
+    def forget(self, watch: Watch) -> bool:
+        """End a watch without a word to the server; tell whether one was asked for it."""
+        self._all.pop(watch, None)
+        return self._by_id.pop(watch.id, None) is not None
 
     def _arm(self, watch: Watch) -> None:
         def armed(code: int, _revision: int, value: object) -> None:

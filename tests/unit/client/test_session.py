@@ -146,6 +146,7 @@ async def test_closing_that_is_given_no_time_still_asks_for_the_end_of_the_sessi
     cluster = FakeCluster()
     with anyio.move_on_after(1):
         async with await cluster.connect() as c:
+            _kept = await c.watch("/").__aenter__()  # enough UNWATCHes would fill the window
             (pipe,), written = cluster.pipes, []
             pipe.write = written.append
             await asyncio.sleep(60)

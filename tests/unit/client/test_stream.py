@@ -75,7 +75,7 @@ async def test_no_event_follows_a_gap_while_the_client_closes():
     events = await c.watch("/", recursive=True).__aenter__()
     create_many(cluster, c, inbox.QUEUE_MAX - 1)
     await asyncio.sleep(0.1)
-    cluster.intercept = lambda _pipe, request: request[0] in (ops.CLOSE, ops.UNWATCH)
+    cluster.intercept = lambda _pipe, request: request[0] == ops.CLOSE
     closing, seen = asyncio.create_task(c.close()), []
     for names in ((), ("/fits", "/does-not"), ("/fits-again",)):
         for name in names:
