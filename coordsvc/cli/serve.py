@@ -22,17 +22,22 @@ def serve(config: Path | None, zoo_cfg: Path | None, **given: str | bool | None)
 
     An option is taken from its flag, else its variable, else the file, else its default.
     """
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, _end_at_once)
+    _end_at_signals()
     resolved = resolve_or_exit(config, zoo_cfg, given)
     from coordsvc.server.main import run  # noqa: PLC0415 - takes most of a start, heard or not
 
     try:
         code = run(resolved.settings, resolved.warnings)
     except SetupError as error:
+        _end_at_signals()  # the closed loop swallows them, and stderr's reader may have stalled
         tell(f"coordsvc: {error}")
         code = OTHER_EXIT if isinstance(error, NotNow) else SETUP_EXIT
     sys.exit(code)
+
+
+def _end_at_signals() -> None:
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, _end_at_once)
 
 
 def _end_at_once(_number: int, _frame: FrameType | None) -> None:

@@ -13,13 +13,16 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from time import monotonic
 from typing import Final, TextIO
 
 from coordsvc.base import limits
 from coordsvc.server import threads
 
 PATIENCE_S: Final = 0.02
-"""A line is waited for so long, so that it is out even if the process is killed right after."""
+"""Lines are waited for, so that they are out if the process is killed right after; but all of one
+SPELL_S together no longer than this."""
+SPELL_S: Final = 1.0
 BACKLOG_BYTES_MAX: Final = limits.MIB
 LAST_WORDS_S: Final = 1.0
 
@@ -43,7 +46,8 @@ class LogOutlet:
         """The first one is being written."""
         self._backlog_bytes = 0
         self._dropped = 0
-        self._is_behind = False
+        self._patience_s = 0.0
+        self._spell_ends = 0.0
         threads.start_unawaited("log lines", self._write_for_ever)
 
     def write(self, line: str) -> None:
@@ -56,8 +60,16 @@ class LogOutlet:
             self._backlog.append(data)
             self._backlog_bytes += len(data)
             self._changed.notify_all()
-            if not self._is_behind and not self._changed.wait_for(self._is_idle, PATIENCE_S):
-                self._is_behind = True
+            if len(self._backlog) == 1:
+                self._wait_a_little()
+
+    def _wait_a_little(self) -> None:
+        began = monotonic()
+        if began >= self._spell_ends:
+            self._patience_s, self._spell_ends = PATIENCE_S, began + SPELL_S
+        if self._patience_s > 0:
+            self._changed.wait_for(self._is_idle, self._patience_s)
+            self._patience_s -= monotonic() - began
 
     def finish(self) -> None:
         """Give what waits a last chance before the process ends."""
@@ -85,11 +97,9 @@ class LogOutlet:
                 select.select([], [self._descriptor], [])
 
     def _written(self) -> None:
-        self._backlog_bytes -= len(self._backlog.popleft())
-        if not self._backlog and self._dropped and self.on_gap is not None:
+        self._backlog_bytes -= len(self._backlog[0])
+        if len(self._backlog) == 1 and self._dropped and self.on_gap is not None:
             dropped, self._dropped = self._dropped, 0
-            self._is_behind = True  # this thread cannot wait for itself
-            self.on_gap(dropped)
-        if not self._backlog:
-            self._is_behind = False
-            self._changed.notify_all()
+            self.on_gap(dropped)  # while a line is before its own, or this thread awaits itself
+        self._backlog.popleft()
+        self._changed.notify_all()

@@ -61,9 +61,9 @@ async def serve(settings: Settings, log: Logger) -> int:
     except BaseException:
         await server.stop()
         raise
-    notify(READY)
+    _ = loop.run_in_executor(None, notify, READY)
     error = await server.stopped
-    notify(STOPPING)
+    _ = loop.run_in_executor(None, notify, STOPPING)
     if error is None:
         await server.stop()
     await admin.close()

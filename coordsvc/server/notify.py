@@ -7,6 +7,8 @@ import socket
 
 READY = "READY=1"
 STOPPING = "STOPPING=1"
+PATIENCE_S = 5.0
+"""With a manager whose queue is full; so `notify` is not for the event loop."""
 
 
 def notify(*lines: str) -> bool:
@@ -19,6 +21,7 @@ def notify(*lines: str) -> bool:
         return False
     address = "\0" + place[1:] if place.startswith("@") else place
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+        sender.settimeout(PATIENCE_S)
         try:
             sender.sendto("\n".join(lines).encode(), address)
         except OSError:

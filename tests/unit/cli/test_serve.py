@@ -89,3 +89,24 @@ def test_a_stderr_that_takes_nothing_leaves_the_exit_code_as_it_is(arguments, tm
     with Path("/dev/full").open("wb") as full:
         done = subprocess.run(command, cwd=tmp_path, stderr=full, timeout=30, check=False)
     assert done.returncode == 2
+
+
+FAILING = """
+import signal, sys, time
+from coordsvc.cli import serve
+from coordsvc.server import main
+
+def fail(*_):
+    raise serve.SetupError("no")
+
+def stall(_text):
+    signal.raise_signal(signal.SIGTERM)
+    time.sleep(20)
+
+main.Server.start, serve.tell = fail, stall
+serve.serve([])
+"""
+
+
+def test_a_signal_ends_it_while_nobody_reads_why_it_could_not_start(tmp_path):
+    subprocess.run([sys.executable, "-c", FAILING], cwd=tmp_path, timeout=15, check=True)

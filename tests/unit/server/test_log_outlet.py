@@ -1,9 +1,11 @@
 """Lines on their way out: at once as a rule, later or never if their reader lags."""
 
 import errno
+import itertools
 import os
 import threading
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
@@ -36,6 +38,7 @@ def reader(monkeypatch):
     monkeypatch.setattr(module, "os", reader)
     monkeypatch.setattr(module, "PATIENCE_S", LONG_S)
     monkeypatch.setattr(module, "LAST_WORDS_S", LONG_S)
+    monkeypatch.setattr(module, "SPELL_S", 0)
     return reader
 
 
@@ -48,8 +51,8 @@ def outlet(reader):
 
 def stall(reader, outlet, monkeypatch):
     reader.reads.clear()
-    with monkeypatch.context() as patch:
-        patch.setattr(module, "PATIENCE_S", 0)
+    with monkeypatch.context() as hurry:
+        hurry.setattr(module, "PATIENCE_S", 0)
         outlet.write("first")
 
 
@@ -67,6 +70,20 @@ def test_nobody_waits_for_a_reader_that_lags_until_it_has_caught_up(reader, outl
     assert reader.got == b"first\nsecond\n"
     outlet.write("third")
     assert reader.got.endswith(b"third\n")
+
+
+def test_a_slow_reader_is_waited_for_so_long_in_all(reader, outlet, monkeypatch):
+    monkeypatch.setattr(module, "SPELL_S", 10 * LONG_S)
+    monkeypatch.setattr(module, "monotonic", itertools.count(0, LONG_S / 2).__next__)
+    outlet.write("a")
+    outlet.write("b")
+    assert reader.got == b"a\nb\n"
+    reader.reads.clear()
+    with patch.object(outlet._changed, "wait_for", wraps=outlet._changed.wait_for) as waits:
+        outlet.write("c")
+    reader.reads.set()
+    outlet.finish()
+    assert [call for call in waits.call_args_list if len(call.args) > 1] == []
 
 
 def test_what_is_beyond_the_backlog_is_dropped_and_counted(reader, outlet, monkeypatch):

@@ -36,3 +36,8 @@ def test_without_a_manager_nothing_happens(place, monkeypatch):
     else:
         monkeypatch.setenv("NOTIFY_SOCKET", place)
     assert not notify(READY)
+
+
+def test_a_manager_that_takes_nothing_is_given_up(manager, monkeypatch):
+    monkeypatch.setattr("coordsvc.server.notify.PATIENCE_S", 0.01)
+    assert not all(notify(READY) for _ in range(100_000))
