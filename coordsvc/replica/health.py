@@ -23,7 +23,7 @@ from coordsvc.replica.desk import Desk
 from coordsvc.replica.disk_room import DiskRoom
 from coordsvc.replica.effects import Effects
 from coordsvc.replica.ports import Stateful
-from coordsvc.replica.slow_log import SlowLog
+from coordsvc.replica.slow_log import STUCK_MS, SlowLog, keeps_quorum_waiting
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.transfer import PATIENCE_MS
 from coordsvc.replica.upgrade import Upgrade
@@ -170,13 +170,16 @@ class Health:
             self.comparing.go_on(now, effects)
 
     def _look_at_log(self, now: Millis) -> None:
-        raft = self._raft
+        raft, waits_ms = self._raft, self._host.writes.waits_ms(now)
+        # A disk that is full can be read, and another that is full can note no vote.
+        hangs = waits_ms >= STUCK_MS and not self.room.refusal
         if self._slow_log.look(
             now,
-            waits_ms=self._host.writes.waits_ms(now),
+            waits_ms=waits_ms,
             durable=raft.durable_index,
             commit=raft.commit,
             last=raft.last_index,
+            is_in_the_way=hangs and keeps_quorum_waiting(raft, self.linked, now),
         ):
             handed = self._host.hand_over(now)
             self._log.warning("the log is slow: leadership is handed over", handed=handed)

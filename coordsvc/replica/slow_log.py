@@ -6,13 +6,18 @@ better only where a quorum has no need of this disk: where what is committed is 
 on without it. One faster member is not enough; it could commit nothing in its own term. Nor is it
 enough that others were ahead: where their disks stand still too (all full, say), whoever would be
 elected could not even have its first entry committed, and no read would be answered either.
+A quorum may also lack only a member that waits for a snapshot from this very disk.
 """
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Final
 
-from coordsvc.base.ids import Index, Millis
+from coordsvc.base.ids import Index, Millis, NodeId
+from coordsvc.raft.node import RaftNode
+from coordsvc.raft.progress import SNAPSHOT
+from coordsvc.raft.quorum import Quorum, Verdict
 
 WAITS_MS: Final = 50
 """A log that has been at one write for so long is slow at the moment."""
@@ -20,6 +25,8 @@ SLOW_MS: Final = 1_000
 """Leadership is handed over when it was slow for so much longer than it was not."""
 REST_MS: Final = 30_000
 """Until it may be handed over again: where all disks are slow it must not go round."""
+STUCK_MS: Final = 4_000
+"""A log that has been at one write for so long is not merely slow: there is no rest for it."""
 LOOK_MS_MAX: Final = 100
 """What one look counts at most: a process that stood still says nothing of its disk."""
 
@@ -37,7 +44,14 @@ class SlowLog:
         """The commit index at the last look."""
 
     def look(
-        self, now: Millis, *, waits_ms: Millis, durable: Index, commit: Index, last: Index
+        self,
+        now: Millis,
+        *,
+        waits_ms: Millis,
+        durable: Index,
+        commit: Index,
+        last: Index,
+        is_in_the_way: bool = False,
     ) -> bool:
         """Look at the leader's log; tell whether leadership should be handed over now.
 
@@ -47,18 +61,30 @@ class SlowLog:
             durable: the last entry on this disk.
             commit: the last entry that is committed.
             last: the last entry that was proposed.
+            is_in_the_way: it is stuck, and `keeps_quorum_waiting`.
 
         """
         goes_on = commit == last or commit > self._commit
         self._commit = commit
         passed = min(now - self._looked_at, LOOK_MS_MAX)
         self._looked_at = now
-        if waits_ms >= WAITS_MS and commit > durable and goes_on:
+        if (waits_ms >= WAITS_MS and commit > durable and goes_on) or is_in_the_way:
             self._weight_ms += passed
         else:
             self._weight_ms = max(0, self._weight_ms - passed)
-        if self._weight_ms < SLOW_MS or now < self._not_before:
+        if self._weight_ms < SLOW_MS or (now < self._not_before and waits_ms < STUCK_MS):
             return False
         self._weight_ms = 0
         self._not_before = now + REST_MS
         return True
+
+
+def keeps_quorum_waiting(raft: RaftNode, linked: Container[NodeId], now: Millis) -> bool:
+    """Tell whether those are a quorum that are ahead of the leader's disk or await its snapshot."""
+    others = {
+        peer: True
+        for peer, view in raft.peers().items()
+        if peer in linked and view.is_up(now)
+        if view.match > raft.durable_index or view.flow == SNAPSHOT.value
+    }
+    return Quorum(raft.membership).verdict(others) is Verdict.WON

@@ -1,6 +1,10 @@
 """When a slow disk costs a leader its office."""
 
-from coordsvc.replica.slow_log import REST_MS, SLOW_MS, SlowLog
+import pytest
+
+from coordsvc.raft.progress import UP_MS
+from coordsvc.replica.slow_log import REST_MS, SLOW_MS, STUCK_MS, SlowLog, keeps_quorum_waiting
+from tests.unit.replica.test_replica_snapshots import lag_behind
 
 STEP_MS = 50
 
@@ -21,7 +25,7 @@ def looks(slow, waits, *, since=0, logs=((5, 9, 9),)):
 
 
 def test_a_log_that_hangs_is_given_a_second():
-    assert looks(SlowLog(0), range(50, 5_000, 50)) == [SLOW_MS]
+    assert looks(SlowLog(0), range(50, STUCK_MS, 50)) == [SLOW_MS]
 
 
 def test_a_log_that_is_slow_most_of_the_time_counts_too():
@@ -56,3 +60,35 @@ def test_it_does_not_go_round():
 def test_a_process_that_stood_still_says_nothing_of_its_disk():
     slow = SlowLog(0)
     assert not slow.look(60_000, waits_ms=60_000, durable=5, commit=9, last=9)
+
+
+def test_there_is_no_rest_for_a_log_that_is_stuck():
+    slow = SlowLog(0)
+    assert looks(slow, [500] * 20) == [SLOW_MS]
+    assert looks(slow, range(50, STUCK_MS + 500, 50), since=2_000) == [2_000 + STUCK_MS]
+
+
+@pytest.mark.parametrize("trouble", [None, "it is gone", "it is full", "the other hangs too"])
+def test_a_disk_that_hangs_gives_way_if_a_quorum_lacks_only_its_snapshot(make_cluster, trouble):
+    cluster = make_cluster(entries=30)
+    old, behind, other = cluster.leader, *cluster.followers
+    cluster.isolate(behind)
+    writer = lag_behind(cluster, behind)
+    cluster.members[old].slow_disk = True
+    cluster.members[other].slow_disk = trouble == "the other hangs too"
+    cluster[old].snapshot_piece = lambda *_, **__: None  # the read never ends
+    writer.put("/a")
+    cluster.rejoin(behind)
+    cluster.advance(STUCK_MS - 500)
+    assert cluster.leader == old
+    raft, now = cluster[old].raft, cluster.now
+    assert keeps_quorum_waiting(raft, {behind, other}, now) == (trouble != "the other hangs too")
+    assert not keeps_quorum_waiting(raft, {other}, now)
+    assert not keeps_quorum_waiting(raft, {behind, other}, now + UP_MS)
+    if trouble == "it is full":
+        cluster[old].health.room.told(behind, full=True)
+    elif trouble == "it is gone":
+        cluster.isolate(behind)
+    cluster.advance(SLOW_MS + 2_000)
+    assert cluster.leader == (old if trouble else other)
+    assert ("/a" in cluster[other].machine.tree.nodes) == (not trouble)
