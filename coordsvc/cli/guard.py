@@ -18,6 +18,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Final
 
+from coordsvc.cli.child import CannotRunError, Child
 from coordsvc.cli.descendants import with_descendants
 from coordsvc.cli.streams import tell
 from coordsvc_client.blocking import Connection
@@ -50,12 +51,8 @@ OUT_OF_REACH: Final = (
 STDIN: Final = 0
 
 
-class CannotRunError(Exception):
-    """The command could not be started; the text says why."""
-
-    def __init__(self, error: OSError) -> None:
-        super().__init__(error.strerror)
-        self.exit_code = 127 if isinstance(error, FileNotFoundError) else 126  # as of a shell
+class NotHeldError(Exception):
+    """The claim was gone, or its lease over, when the command was to start."""
 
 
 class GuardedChild:
@@ -68,7 +65,6 @@ class GuardedChild:
         command: Sequence[str],
         environment: Mapping[str, str],
     ) -> None:
-        assert claim.state is ClaimState.HELD, "the child starts under the lock or not at all"
         self.lost = False
         """Whether the child had to be ended."""
         self.out_of_reach = False
@@ -92,6 +88,7 @@ class GuardedChild:
 
         Raises:
             CannotRunError: there is no such command, or it may not be run.
+            NotHeldError: it starts under the lock or not at all.
 
         """
         with self._signals() as woken, self._heir():
@@ -106,14 +103,12 @@ class GuardedChild:
                 raise
         return code if code >= 0 else 128 - code
 
-    def _start(self) -> subprocess.Popen[bytes]:
+    def _start(self) -> Child:
+        lease = self._connection.conversation.lease  # the heir's shell may have been slow to load
+        if self._claim.state is not ClaimState.HELD or clock_ms() >= lease.end():
+            raise NotHeldError
         try:
-            return subprocess.Popen(  # noqa: S603 - running it is the purpose
-                self._command,
-                env=self._environment,
-                process_group=0,
-                preexec_fn=lambda: self._tell_heir(os.getpid()),  # noqa: PLW1509 - one thread
-            )
+            return Child(self._command, self._environment, self._report_to_heir)
         except OSError as error:
             raise CannotRunError(error) from error
 
@@ -144,12 +139,18 @@ class GuardedChild:
             finally:
                 heir.kill()
 
+    def _report_to_heir(self) -> None:
+        """In the child. While that is being loaded, it must not keep the heir's input open."""
+        self._tell_heir(os.getpid())
+        if self._to_heir is not None:
+            os.close(self._to_heir)
+
     def _tell_heir(self, child: int) -> None:
         if self._to_heir is not None:
             with contextlib.suppress(BrokenPipeError):  # somebody has killed it
                 os.write(self._to_heir, f"{child}\n".encode())
 
-    def _wait(self, child: subprocess.Popen[bytes], woken: socket.socket) -> int:
+    def _wait(self, child: Child, woken: socket.socket) -> int:
         code = child.poll()
         while code is None:
             self._turn(child, woken, NEVER)
@@ -159,7 +160,7 @@ class GuardedChild:
             self._see_off(child, woken)
         return code
 
-    def _turn(self, child: subprocess.Popen[bytes], woken: socket.socket, until: int) -> None:
+    def _turn(self, child: Child, woken: socket.socket, until: int) -> None:
         """Keep the lease until something happens; pass signals on; end the child if need be."""
         due = self._kill_at if self.lost else self._doubtful_at()
         self._connection.turn(min(until, due), also=[woken.fileno()])
@@ -175,7 +176,7 @@ class GuardedChild:
         _keep_going(child)
         self._end_if_unsafe(child, clock_ms())
 
-    def _see_off(self, child: subprocess.Popen[bytes], woken: socket.socket) -> None:
+    def _see_off(self, child: Child, woken: socket.socket) -> None:
         """Give what the child has left behind its grace, and kill what is left of it then."""
         until = clock_ms() + self._grace_ms
 
@@ -199,7 +200,7 @@ class GuardedChild:
         """Return from when the child could not be ended in time any more."""
         return self._connection.conversation.lease.end() - self._grace_ms
 
-    def _end_if_unsafe(self, child: subprocess.Popen[bytes], now: int) -> None:
+    def _end_if_unsafe(self, child: Child, now: int) -> None:
         if now >= self._kill_at:
             self._kill_all()
             self._kill_at = NEVER
@@ -215,7 +216,7 @@ class GuardedChild:
             for group in self._groups:
                 _signal(group, signal.SIGCONT)
 
-    def _terminate(self, child: subprocess.Popen[bytes]) -> None:
+    def _terminate(self, child: Child) -> None:
         """Send the child's group SIGTERM, unless it has had that: twice cuts short."""
         if signal.SIGTERM not in self._sent:
             self._sent.add(signal.SIGTERM)
@@ -290,7 +291,7 @@ def _is_lent(to_group: int) -> bool:
         return False
 
 
-def _keep_going(child: subprocess.Popen[bytes]) -> None:
+def _keep_going(child: Child) -> None:
     """Have the child go on if the terminal that it was lent has stopped it.
 
     Of Ctrl-Z there the shell hears nothing: nobody would take the terminal back, and no other key
@@ -305,7 +306,7 @@ def _keep_going(child: subprocess.Popen[bytes]) -> None:
 
 
 @contextlib.contextmanager
-def _terminal_of(child: subprocess.Popen[bytes]) -> Iterator[None]:
+def _terminal_of(child: Child) -> Iterator[None]:
     """Lend the terminal to the child, so that it can read and gets Ctrl-C itself."""
     if not _is_lent(os.getpgrp()):
         yield

@@ -16,11 +16,12 @@ from typing import NoReturn
 import click
 
 from coordsvc.base.vocabulary import codes
+from coordsvc.cli.child import CannotRunError
 from coordsvc.cli.exits import KILLED, LOST, NOT_ACQUIRED
-from coordsvc.cli.guard import CannotRunError, GuardedChild
+from coordsvc.cli.guard import GuardedChild, NotHeldError
 from coordsvc.cli.shared import Failure, Seconds, failures, parameters, shared
 from coordsvc_client.blocking import CallFailed, Connection
-from coordsvc_client.claims import Claim, ClaimState
+from coordsvc_client.claims import Claim
 
 LOCKS = "/locks"
 TTL_HELP = "Seconds until another can have it if this machine vanishes."
@@ -79,11 +80,11 @@ def run_guarded(
         Failure: KILLED, it was ended because the claim was lost; LOST, it was so before the start.
 
     """
-    if claim.state is not ClaimState.HELD:
-        raise Failure(f"{claim.path}: lost before the command was started", LOST)
     child = GuardedChild(connection, claim, command, environment)
     try:
         code = child.run()
+    except NotHeldError:
+        raise Failure(f"{claim.path}: lost before the command was started", LOST) from None
     except CannotRunError as error:
         raise Failure(f"{command[0]}: {error}", error.exit_code) from None
     if child.lost:

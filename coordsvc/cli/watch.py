@@ -12,7 +12,7 @@ import click
 
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import answers, output
-from coordsvc.cli.guard import CannotRunError
+from coordsvc.cli.child import CannotRunError
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.shared import Failure, failures, parameters, shared
 from coordsvc.cli.streams import tell

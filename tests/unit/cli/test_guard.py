@@ -12,7 +12,8 @@ import pytest
 
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import guard
-from coordsvc.cli.guard import CannotRunError, GuardedChild
+from coordsvc.cli.child import CannotRunError
+from coordsvc.cli.guard import GuardedChild, NotHeldError
 from coordsvc_client import blocking
 from coordsvc_client.blocking import Connection
 
@@ -21,9 +22,9 @@ LOYAL = "import sys, time; sys.stdout.write('up'); sys.stdout.flush(); time.slee
 COORDCTL = "from coordsvc.cli.ctl import main; main()"
 TAKE_TERMINAL = "import fcntl, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
 SLOWLY = """
-import subprocess, time
-start = subprocess.Popen.__init__
-subprocess.Popen.__init__ = lambda *how, **more: time.sleep(0.2) or start(*how, **more)
+import os, time
+fork = os.fork
+os.fork = lambda: (pid := fork()) and (time.sleep(0.2) or pid)
 """
 STUBBORN = "import signal; signal.signal(signal.SIGTERM, signal.SIG_IGN); " + LOYAL
 
@@ -59,6 +60,31 @@ def test_a_command_that_a_signal_ended_has_the_code_that_a_shell_gives_it(held):
 def test_a_command_that_is_not_there_is_not_run(held):
     with pytest.raises(CannotRunError, match="No such file"):
         child_of(held, "/no/such/command").run()
+
+
+def test_a_command_is_not_started_when_the_lease_has_run_out_unnoticed(held, monkeypatch):
+    monkeypatch.setattr("coordsvc.cli.guard.clock_ms", held[0].conversation.lease.end)
+    with pytest.raises(NotHeldError):
+        child_of(held, "true").run()
+
+
+def test_a_command_that_is_still_being_loaded_when_the_lock_is_lost_never_begins(
+    held, server, monkeypatch, tmp_path
+):
+    load = os.execvpe
+    monkeypatch.setattr(os, "execvpe", lambda *how: time.sleep(20) or load(*how))
+    child = child_of(held, "touch", str(tmp_path / "acted"))
+    break_lock(server)
+    assert child.run() == 128 + signal.SIGTERM
+    assert not (tmp_path / "acted").exists()
+
+
+def test_nor_if_who_guards_it_is_killed_meanwhile(server):
+    loading = "import os, time; os.execvpe = lambda *_: print(flush=True) or time.sleep(60); "
+    ours = coordctl_lock(server, "true", program=loading + COORDCTL, stdout=subprocess.PIPE)
+    ours.stdout.readline()
+    ours.kill()
+    ours.communicate(timeout=20)  # until the last that has this pipe has ended
 
 
 def test_when_the_lock_is_lost_the_command_is_ended(held, server):
@@ -468,5 +494,5 @@ def test_who_kills_by_our_name_leaves_the_one_that_ends_the_command(held, monkey
         subprocess, "Popen", lambda words, **how: started.append(words) or start(words, **how)
     )
     child_of(held, "true").run()
-    assert len(started) == 2
-    assert "coordctl" not in " ".join(started[0])
+    (heir,) = started
+    assert "coordctl" not in " ".join(heir)
