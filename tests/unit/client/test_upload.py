@@ -33,3 +33,17 @@ def test_what_the_socket_still_holds_counts():
                         client.send(bytes(1 << 20))
                 assert unacknowledged(client.fileno()) > 0
                 assert other.recv(1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="others do not tell")
+def test_it_moves_while_bytes_arrive_although_more_are_left_each_time():
+    upload = Upload()
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        with socket.create_connection(server.getsockname()) as client, server.accept()[0] as other:
+            assert not upload.moves(2 * FEW, client.fileno())
+            assert not upload.moves(3 * FEW, client.fileno())
+            client.sendall(b"there")
+            other.sendall(other.recv(5))
+            assert client.recv(5), "and with it the acknowledgement"
+            assert upload.moves(4 * FEW, client.fileno())
+            assert not upload.moves(5 * FEW, client.fileno())
