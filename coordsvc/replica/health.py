@@ -146,6 +146,7 @@ class Health:
         """Nobody is held up by a member that cannot say that it has room again."""
         self.room.told(peer, full=False)
         self.upgrade.link_lost(peer)
+        self._snapshots.link_lost(peer)
         self.linked.discard(peer)
 
     # Comparing.
@@ -171,18 +172,22 @@ class Health:
 
     def _look_at_log(self, now: Millis) -> None:
         raft, waits_ms = self._raft, self._host.writes.waits_ms(now)
-        # A disk that is full can be read, and another that is full can note no vote.
-        hangs = waits_ms >= STUCK_MS and not self.room.refusal
         if self._slow_log.look(
             now,
             waits_ms=waits_ms,
             durable=raft.durable_index,
             commit=raft.commit,
             last=raft.last_index,
-            is_in_the_way=hangs and keeps_quorum_waiting(raft, self.linked, now),
+            is_in_the_way=waits_ms >= STUCK_MS and self._is_in_the_way(now),
         ):
             handed = self._host.hand_over(now)
             self._log.warning("the log is slow: leadership is handed over", handed=handed)
+
+    def _is_in_the_way(self, now: Millis) -> bool:
+        if self.room.refusal:  # a disk that is full can be read, but can note no vote
+            return False
+        waiting = self._snapshots.waiting_for_our_disk()
+        return keeps_quorum_waiting(self._raft, self.linked, waiting, now)
 
     def _answer(self, peer: NodeId, index: Index, effects: Effects) -> None:
         """Tell the digest that was asked for, once the state is so far. A wrong one has no say."""

@@ -16,7 +16,6 @@ from typing import Final
 
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.raft.node import RaftNode
-from coordsvc.raft.progress import SNAPSHOT
 from coordsvc.raft.quorum import Quorum, Verdict
 
 WAITS_MS: Final = 50
@@ -79,12 +78,20 @@ class SlowLog:
         return True
 
 
-def keeps_quorum_waiting(raft: RaftNode, linked: Container[NodeId], now: Millis) -> bool:
-    """Tell whether those are a quorum that are ahead of the leader's disk or await its snapshot."""
-    others = {
-        peer: True
-        for peer, view in raft.peers().items()
-        if peer in linked and view.is_up(now)
-        if view.match > raft.durable_index or view.flow == SNAPSHOT.value
-    }
-    return Quorum(raft.membership).verdict(others) is Verdict.WON
+def keeps_quorum_waiting(
+    raft: RaftNode, linked: Container[NodeId], waiting: Container[NodeId], now: Millis
+) -> bool:
+    """Tell whether those ahead of the leader's disk are a quorum with the `waiting`, and only so.
+
+    Args:
+        raft: of the leader.
+        linked: to whom a connection stands.
+        waiting: for a piece of a snapshot that is still to be read.
+        now: milliseconds of the monotonic clock.
+
+    """
+    up = {peer: view for peer, view in raft.peers().items() if peer in linked and view.is_up(now)}
+    ahead = {peer: True for peer, view in up.items() if view.match > raft.durable_index}
+    both = ahead | {peer: True for peer in up if peer in waiting}
+    quorum = Quorum(raft.membership)
+    return quorum.verdict(both) is Verdict.WON and quorum.verdict(ahead) is not Verdict.WON

@@ -130,6 +130,14 @@ class SnapshotTraffic:
         """Return the followers that are being sent a snapshot."""
         return self._sender.active()
 
+    def waiting_for_our_disk(self) -> set[NodeId]:
+        """Return who is being sent a snapshot, and has stored all that could be read of it."""
+        return set(self._sender.active()) - self._sender.owing
+
+    def link_lost(self, peer: NodeId) -> None:
+        """Expect no acknowledgement of what was on its way."""
+        self._sender.owing.discard(peer)
+
     def is_owed_one(self, peer: NodeId) -> bool:
         """Tell whether a follower is being sent a snapshot, or waits for one to be taken."""
         return peer in self._waiting or peer in self._sender.active()

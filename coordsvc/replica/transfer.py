@@ -24,10 +24,12 @@ class _Sending:
 class Sender:
     """The leader's side: which follower is being sent what."""
 
-    __slots__ = ("_to",)
+    __slots__ = ("_to", "owing")
 
     def __init__(self) -> None:
         self._to: dict[NodeId, _Sending] = {}
+        self.owing: set[NodeId] = set()
+        """Who has not acknowledged the last piece it was sent, also of a transfer given up."""
 
     def start(self, peer: NodeId, now: Millis) -> bool:
         """Begin a transfer; False if one to this follower is under way."""
@@ -42,6 +44,7 @@ class Sender:
         if sending is None or sending.index not in {0, index}:
             return False
         sending.index, sending.total, sending.last_sign = index, total, now
+        self.owing.add(peer)
         return True
 
     def acknowledged(self, peer: NodeId, index: Index, offset: int, now: Millis) -> int | None:
@@ -57,6 +60,7 @@ class Sender:
 
     def finished(self, peer: NodeId, index: Index, offset: int) -> bool:
         """Tell whether this acknowledgement completes the transfer; if so it is over."""
+        self.owing.discard(peer)
         sending = self._to.get(peer)
         if sending is None or sending.index != index or offset < sending.total:
             return False

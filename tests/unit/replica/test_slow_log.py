@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.raft.progress import UP_MS
 from coordsvc.replica.slow_log import REST_MS, SLOW_MS, STUCK_MS, SlowLog, keeps_quorum_waiting
+from coordsvc.replica.transfer import PATIENCE_MS
 from tests.unit.replica.test_replica_snapshots import lag_behind
 
 STEP_MS = 50
@@ -82,9 +83,10 @@ def test_a_disk_that_hangs_gives_way_if_a_quorum_lacks_only_its_snapshot(make_cl
     cluster.advance(STUCK_MS - 500)
     assert cluster.leader == old
     raft, now = cluster[old].raft, cluster.now
-    assert keeps_quorum_waiting(raft, {behind, other}, now) == (trouble != "the other hangs too")
-    assert not keeps_quorum_waiting(raft, {other}, now)
-    assert not keeps_quorum_waiting(raft, {behind, other}, now + UP_MS)
+    both, is_ahead = {behind, other}, trouble != "the other hangs too"
+    assert keeps_quorum_waiting(raft, both, {behind}, now) == is_ahead
+    assert not keeps_quorum_waiting(raft, {other}, {behind}, now)
+    assert not keeps_quorum_waiting(raft, both, {behind}, now + UP_MS)
     if trouble == "it is full":
         cluster[old].health.room.told(behind, full=True)
     elif trouble == "it is gone":
@@ -92,3 +94,33 @@ def test_a_disk_that_hangs_gives_way_if_a_quorum_lacks_only_its_snapshot(make_cl
     cluster.advance(SLOW_MS + 2_000)
     assert cluster.leader == (old if trouble else other)
     assert ("/a" in cluster[other].machine.tree.nodes) == (not trouble)
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_one_that_does_not_store_what_it_was_sent_could_not_vote_either(make_cluster, is_restarted):
+    cluster = make_cluster(entries=30)
+    old, behind, other = cluster.leader, *cluster.followers
+    cluster.isolate(behind)
+    writer = lag_behind(cluster, behind)
+    cluster.members[behind].hold_chunks = True
+    cluster.rejoin(behind)
+    cluster.advance(500)
+    cluster.members[old].slow_disk = True
+    cluster[old].snapshot_piece = lambda *_, **__: None
+    if is_restarted:
+        cluster.stop(behind)
+        cluster.members[behind].hold_chunks = False
+        cluster.start(behind)
+    writer.put("/a")
+    cluster.advance(3 * PATIENCE_MS)
+    assert cluster.leader == (other if is_restarted else old)
+
+
+def test_a_quorum_that_is_ahead_and_gets_no_further_does_not_wait_for_this_disk(cluster):
+    old = cluster.leader
+    writer = cluster.client(old)
+    cluster.members[old].slow_disk = True
+    writer.put("/a")
+    cluster.advance(100)
+    assert cluster[old].raft.commit > cluster[old].raft.durable_index
+    assert not keeps_quorum_waiting(cluster[old].raft, cluster.followers, (), cluster.now)

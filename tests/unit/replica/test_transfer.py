@@ -14,7 +14,9 @@ def test_pieces_follow_their_acknowledgements():
     assert not sender.start("b", 0), "one at a time"
     assert sender.active() == ["b"]
     assert sender.piece("b", 5, 100, 1)
+    assert sender.owing == {"b"}
     assert not sender.finished("b", 5, 40)
+    assert not sender.owing
     assert sender.acknowledged("b", 5, 40, 2) == 40
     assert sender.finished("b", 5, 100)
     assert sender.active() == []
