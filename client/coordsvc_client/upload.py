@@ -63,5 +63,5 @@ class Upload:
         before, self.left = self.left, unsent + unacknowledged(descriptor)
         if max(before, self.left) <= FEW:
             return False
-        arrived, self._arrived = self._arrived, acknowledged(descriptor)
+        arrived, self._arrived = self._arrived, max(self._arrived, acknowledged(descriptor))
         return before > FEW and (self.left < before or self._arrived > arrived)

@@ -90,7 +90,8 @@ def _become(
             if number in _IGNORED_BY_PYTHON or callable(signal.getsignal(number)):
                 signal.signal(number, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-        os.execvpe(command[0], list(command), environment)  # noqa: S606 - that is the purpose
+        named = {name: value for name, value in environment.items() if name}  # or Python refuses
+        os.execvpe(command[0], list(command), named)  # noqa: S606 - that is the purpose
     except OSError as error:
         os.write(to_parent, b"%d" % (error.errno or 0))
     except ValueError:  # an empty word

@@ -10,7 +10,7 @@ from coordsvc.cli.child import CannotRunError, Child
 
 
 def code_of(*command, first=lambda: None):
-    child = Child(command, os.environ, first)
+    child = Child(command, {**os.environ, "": "some programs leave such a one"}, first)
     while (code := child.poll()) is None:
         time.sleep(0.002)
     assert child.poll() == code

@@ -46,4 +46,5 @@ def test_it_moves_while_bytes_arrive_although_more_are_left_each_time():
             other.sendall(other.recv(5))
             assert client.recv(5), "and with it the acknowledgement"
             assert upload.moves(4 * FEW, client.fileno())
-            assert not upload.moves(5 * FEW, client.fileno())
+            assert not upload.moves(5 * FEW, -1), "as for want of a descriptor"
+            assert not upload.moves(6 * FEW, client.fileno())
