@@ -44,7 +44,7 @@ class _Outcome(Generic[T]):
 
     def begin(self) -> None:
         """Run it; to be called in the loop."""
-        self._task = asyncio.create_task(self._coroutine)
+        self._task = asyncio.Task(self._coroutine)  # wrapped by a tracer, `_cancel` would miss it
         self._task.add_done_callback(self._end)
 
     def refuse(self) -> None:

@@ -185,7 +185,8 @@ class SessionClient:
             self._closed = True
             steps = self._close()
             steps.send(None)  # or a cancellation before its first step would skip all of it
-            self._closing = self.loop.create_task(steps, name="coordsvc-close")
+            # Past the loop's factory: those of tracers await the coroutine, which has begun.
+            self._closing = asyncio.Task(steps, loop=self.loop, name="coordsvc-close")
             for stream in list(self._streams):
                 stream.client_closed()
             for queue in self._state_queues:

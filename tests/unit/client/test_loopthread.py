@@ -265,3 +265,16 @@ def test_two_that_stop_it_at_once_do_not_end_the_winding_up(monkeypatch):
     thread.loop.call_soon_threadsafe(stop_twice)
     thread.stop()
     assert ended == ["all"]
+
+
+def test_a_call_is_not_wrapped_by_a_tracer_which_would_hide_it_from_an_interruption():
+    async def traced(steps):
+        return await steps
+
+    async def own():
+        return asyncio.current_task().get_coro()
+
+    thread, asked = LoopThread(), own()
+    thread.loop.set_task_factory(lambda loop, steps, **_: asyncio.Task(traced(steps), loop=loop))
+    assert thread.call(asked) is asked
+    thread.stop()

@@ -142,6 +142,18 @@ async def test_a_client_without_a_session_gets_none_by_submitting_a_write():
 
 
 @virtual
+async def test_a_client_closes_where_a_tracer_wraps_every_task():
+    async def traced(steps):
+        return await steps
+
+    loop, cluster = asyncio.get_running_loop(), FakeCluster()
+    loop.set_task_factory(lambda loop, steps, **how: asyncio.Task(traced(steps), loop=loop, **how))
+    async with await cluster.connect():
+        assert cluster.sessions
+    assert not cluster.sessions
+
+
+@virtual
 async def test_closing_that_is_given_no_time_still_asks_for_the_end_of_the_session():
     cluster = FakeCluster()
     with anyio.move_on_after(1):
