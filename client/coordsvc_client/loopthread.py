@@ -12,6 +12,7 @@ from functools import partial
 from typing import Generic, Protocol, TypeVar
 
 from coordsvc_client.errors import Closed
+from coordsvc_client.greenlets import new_loop
 from coordsvc_client.precedence import TURNS_MAX
 
 T = TypeVar("T")
@@ -86,7 +87,7 @@ class LoopThread:
     """
 
     def __init__(self) -> None:
-        self.loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
+        self.loop: asyncio.AbstractEventLoop = new_loop()
         self._process = os.getpid()
         self._open: set[_Open] = set()
         self._stopped = self._is_winding_up = False
@@ -97,12 +98,13 @@ class LoopThread:
 
     def _run(self) -> None:
         asyncio.set_event_loop(self.loop)
-        while not self._run_until_stopped():
-            pass
-        self._is_winding_up = True  # also if a callback that wanted to exit was the last
         try:
+            while not self._run_until_stopped():
+                pass
+            self._is_winding_up = True  # also if a callback that wanted to exit was the last
             self.loop.run_until_complete(self._wind_up())
         finally:
+            self._stopped = True  # also if the loop has failed
             self.loop.close()
             for outcome in self._open.copy():  # who comes later sees `_stopped`
                 outcome.refuse()

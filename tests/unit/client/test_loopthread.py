@@ -3,6 +3,7 @@ import multiprocessing
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import patch
 
 import pytest
 import uvloop
@@ -278,3 +279,12 @@ def test_a_call_is_not_wrapped_by_a_tracer_which_would_hide_it_from_an_interrupt
     thread.loop.set_task_factory(lambda loop, steps, **_: asyncio.Task(traced(steps), loop=loop))
     assert thread.call(asked) is asked
     thread.stop()
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_nobody_waits_for_a_loop_that_cannot_run():
+    with patch.object(LoopThread, "_run_until_stopped", side_effect=RuntimeError("another runs")):
+        thread = LoopThread()
+        thread._thread.join()
+    with pytest.raises(Closed):
+        thread.call(asyncio.sleep(0))
