@@ -10,6 +10,7 @@ import contextlib
 import errno
 import os
 import signal
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NoReturn
 
@@ -41,7 +42,9 @@ class Child:
         # Until the child has put our handlers aside, they would swallow what is to end it.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
         try:
-            self.pid = os.fork()
+            # Python warns of other threads; ours look names up, which the child does not.
+            with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+                self.pid = os.fork()
             if self.pid == 0:
                 _become(command, environment, first, mask, to_parent)
             with contextlib.suppress(OSError):  # it has done so itself

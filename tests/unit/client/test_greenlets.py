@@ -25,14 +25,16 @@ def run(program, *arguments):
 def test_two_clients_work_side_by_side_and_beside_a_loop_of_the_programs_own(server):
     program = """
 async def own():
-    await asyncio.sleep(0.01)
-    first.exists("/")
+    beside.post(asyncio.sleep(0.01))
+    await asyncio.sleep(0.1)
     return asyncio.get_running_loop()
 
 with sync.connect(sys.argv[1]) as first, sync.connect(sys.argv[1]) as second:
     assert first.exists("/") is second.exists("/") is None
     assert asyncio._get_running_loop() is None, "or Django refuses to ask its database"
+    beside = LoopThread()
     assert asyncio.run(own()).is_closed()
+    assert first.exists("/") is None
 """
     server.answers[ops.STAT] = (codes.NO_NODE, None)
     run(program, server.endpoint)
