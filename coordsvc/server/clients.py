@@ -30,7 +30,7 @@ from coordsvc.server.listening import Listeners
 from coordsvc.server.slices import Slices
 from coordsvc.server.socket_options import bound_unread
 from coordsvc.server.strangers import Strangers
-from coordsvc.server.tls import Stranger, name_of, write_in_records
+from coordsvc.server.tls import Stranger, name_of
 from coordsvc.server.together import FEW, Together
 from coordsvc.state.acl import Who
 
@@ -392,12 +392,12 @@ class ClientSocket(asyncio.Protocol):
     def eof_received(self) -> bool:
         """The client has said all. Return whether closing is left to us, for its turn.
 
-        TLS does not wait; nor may what takes up the room of a host that is about to dial again.
+        What takes up the room of a host that is about to dial again may not wait.
         """
-        self._port.intake.finish(self)
+        self._port.intake.forget(self)
         if not self._driver.stopped:
             self.flush()
-        if self.secure or self._port.hosts.connections_max or self._transport is None:
+        if self._port.hosts.connections_max or self._transport is None:
             return False
         self._port.closing.add(self._transport.close)
         return True
@@ -448,9 +448,7 @@ class ClientSocket(asyncio.Protocol):
         data = conversation.data_to_send()
         if data:
             self._counters.bytes_out += len(data)
-            if self.secure:
-                write_in_records(transport, data)
-            elif together is None or self._descriptor < 0 or conversation.closed:
+            if together is None or self._descriptor < 0 or conversation.closed:
                 transport.write(data)
             else:
                 together.add(transport, self._descriptor, data)

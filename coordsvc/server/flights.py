@@ -1,8 +1,4 @@
-"""One connection on its way to TLS: what its caller says is kept until there is a turn for it.
-
-The loop's TLS works on bytes the moment they come. So until a key is agreed on, a protocol of ours
-stands between the socket and it; then it steps aside, and no request passes through it.
-"""
+"""One connection on its way to TLS: what its caller says is kept until there is a turn for it."""
 
 from __future__ import annotations
 
@@ -10,81 +6,67 @@ import asyncio
 import ssl
 from typing import Final, cast
 
+from coordsvc.server.secured import Cipher
 from coordsvc.server.turns import Turns
 
 PIECE_BYTES: Final = 4_096
 """So much is read of who waits; the rest stays with the kernel. Most flights are shorter."""
 
 
-class _Early(asyncio.Protocol):
-    """Keeps the first request: Python's own loop hands it over before it tells of the key."""
-
-    def __init__(self) -> None:
-        self.said = b""
-
-    def data_received(self, data: bytes) -> None:
-        self.said += data
-
-
 class Flights(asyncio.BufferedProtocol):
-    """The protocol of a connection in the clear, until `secure` has returned."""
+    """The protocol of a connection until a key is agreed on."""
 
-    __slots__ = ("_kept", "_room", "_tls", "_transport", "_turns")
+    __slots__ = ("_agreed", "_cipher", "_kept", "_room", "_transport", "_turns")
 
+    _cipher: Cipher
     _transport: asyncio.Transport
 
     def __init__(self, turns: Turns) -> None:
         self._turns = turns
-        self._tls: asyncio.BufferedProtocol | None = None
+        self._agreed: asyncio.Future[None] | None = None
+        """While `agree` waits; not longer, or an error and its frames would hold each other."""
         self._room = bytearray()
         self._kept = b""
 
-    async def secure(
-        self, protocol: asyncio.Protocol, context: ssl.SSLContext, shutdown_s: float | None
-    ) -> None:
-        """Agree on a key as the server, and hand the connection to `protocol`; or close it.
+    async def agree(self, context: ssl.SSLContext) -> tuple[asyncio.Transport, Cipher]:
+        """Agree on a key as the server; return the connection, which reads no more, or close it.
 
         Raises:
             OSError: the caller has hung up, speaks no TLS, or is not let in.
 
         """
-        loop, transport, early = asyncio.get_running_loop(), self._transport, _Early()
-        if transport.is_closing():
-            raise ConnectionResetError("it has hung up")
-        loop.call_soon(self._step_in)  # after `start_tls` has taken our place, before it reads
         try:
-            secured = await loop.start_tls(
-                transport, early, context, server_side=True, ssl_shutdown_timeout=shutdown_s
-            )
+            if not self._transport.is_closing():
+                self._cipher = Cipher.of_a_server(context)
+                self._agreed = asyncio.get_running_loop().create_future()
+                if self._kept:
+                    self._turns.add(self._pass_on)
+                await self._agreed
         except BaseException:
-            transport.abort()
+            self._transport.abort()
             raise
-        if secured is None or self._tls is None:
-            raise ConnectionResetError("it has hung up")  # the loops take that for no error
-        transport.set_protocol(self._tls)
-        secured.set_protocol(protocol)
-        protocol.connection_made(secured)
-        if early.said:
-            protocol.data_received(early.said)
-
-    def _step_in(self) -> None:
-        self._tls = cast("asyncio.BufferedProtocol", self._transport.get_protocol())
-        self._transport.set_protocol(self)
-        if self._kept:
-            self._turns.add(self._pass_on)
+        finally:
+            self._agreed = None
+        if self._transport.is_closing():
+            raise ConnectionResetError("it has hung up")
+        return self._transport, self._cipher
 
     def _pass_on(self) -> None:
         flight, self._kept = self._kept, b""
-        if self._tls is None or self._transport.is_closing():
+        if self._agreed is None or self._agreed.done() or self._transport.is_closing():
             return
-        memoryview(self._tls.get_buffer(len(flight)))[: len(flight)] = flight
-        self._tls.buffer_updated(len(flight))
-        # If that was the last flight, `secure` is to hand the connection over first.
-        asyncio.get_running_loop().call_soon(self._read_on)
-
-    def _read_on(self) -> None:
-        if not self._kept and not self._transport.is_closing():
+        tls, incoming, outgoing = self._cipher
+        incoming.write(flight)
+        try:
+            tls.do_handshake()
+        except ssl.SSLWantReadError:
             self._transport.resume_reading()
+        except OSError as error:
+            self._agreed.set_exception(error)
+            return
+        else:
+            self._agreed.set_result(None)
+        self._transport.write(outgoing.read())
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Keep the transport."""
@@ -100,13 +82,12 @@ class Flights(asyncio.BufferedProtocol):
         piece, self._room = self._room[:nbytes], bytearray()
         if not piece:
             return
-        if self._tls is not None and not self._kept:
+        if self._agreed is not None and not self._kept:
             self._turns.add(self._pass_on)
         self._kept += piece
         self._transport.pause_reading()
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        """Have TLS know, which ends `secure`. An end of the caller's words comes here too."""
-        tls, self._tls = self._tls, None
-        if tls is not None:
-            tls.connection_lost(exc)
+    def connection_lost(self, _exc: Exception | None) -> None:
+        """End `agree`. An end of the caller's words comes here too."""
+        if self._agreed is not None and not self._agreed.done():
+            self._agreed.set_result(None)

@@ -15,7 +15,9 @@ import socket
 import ssl
 from typing import Final
 
+from coordsvc.server.deciphering import Deciphering
 from coordsvc.server.flights import Flights
+from coordsvc.server.secured import Secured
 from coordsvc.server.tls import first_byte
 from coordsvc.server.turns import Turns
 
@@ -27,6 +29,7 @@ class Handshakes:
 
     def __init__(self) -> None:
         self._turns = Turns()
+        self._deciphering = Deciphering()
 
     async def agree(
         self,
@@ -34,11 +37,11 @@ class Handshakes:
         own: socket.socket,
         tls: ssl.SSLContext,
         within_s: float,
-        shutdown_s: float | None = None,
+        shutdown_s: float,
     ) -> None:
         """Agree on a key with who is at `own`, and hand it to `protocol`; or close it.
 
-        `shutdown_s` is how long the connection's end may take, if not as long as the loop allows.
+        `shutdown_s` is how long the connection's end may take.
 
         Raises:
             OSError: it has hung up, speaks no TLS, or is not done `within_s`, its wait included.
@@ -53,7 +56,8 @@ class Handshakes:
                 own.close()
                 raise
             _, flights = await loop.connect_accepted_socket(lambda: Flights(self._turns), own)
-            await flights.secure(protocol, tls, shutdown_s)
+            raw, cipher = await flights.agree(tls)
+        Secured(raw, cipher, self._deciphering, shutdown_s).begin(protocol)
 
 
 def _has_hung_up(own: socket.socket) -> bool:

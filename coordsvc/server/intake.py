@@ -80,8 +80,8 @@ class Intake:
         self._bulk = _Queue(clock)
         self._little = _Queue(clock, AT_ONCE_BYTES)
         self._rests = _Queue(clock)
-        """Of frames that are begun, and of streams that have ended. If each read of a long frame
-        waited behind bulk, its client would give up and begin again, for ever."""
+        """Of frames that are begun. If each read of a long frame waited behind bulk, its client
+        would give up and begin again, for ever."""
 
     def admits(self, size: int) -> bool:
         """Tell whether so many, more than few, may be taken now, and count them; else `offer`."""
@@ -107,23 +107,17 @@ class Intake:
         else:
             self._bulk.offer(source, data)
 
-    def finish(self, source: Source) -> None:
-        """Nothing more comes: what is held is taken now if there is time, or never.
+    def forget(self, source: Source) -> None:
+        """The connection ends, and what is held is dropped. Few bytes it has to take even so.
 
-        TLS does not wait with its end. What is dropped has no answer, as when a connection breaks.
-        """
-        self._rests.give(source, self.forget(source))
-
-    def forget(self, source: Source) -> bytes:
-        """The connection ends; return what was held of it. Few bytes it has to take even so.
-
-        They may end a session or give up a lock, for which no client awaits the answer.
+        They may end a session or give up a lock, for which no client awaits the answer. Of who is
+        no longer read only a break shows, not the end of its words.
         """
         queue = self._queue_of(source)
-        if queue is not None and queue.reads_on:
-            source.data_received(queue.drop(source), True)
-            return b""
-        return b"" if queue is None else queue.drop(source)
+        if queue is not None:
+            held = queue.drop(source)
+            if queue.reads_on:
+                source.data_received(held, True)
 
     def _queue_of(self, source: Source) -> _Queue | None:
         for queue in (self.few, self._greetings, self._bulk, self._little, self._rests):
@@ -159,7 +153,7 @@ class _Queue:
         """When the share of this round of the loop is used up; None: it is not begun."""
 
     def offer(self, source: Source, data: bytes) -> None:
-        if left := self.give(source, data):
+        if left := self._give(source, data):
             now = self._clock()
             if not self.held:
                 self._left_at = now
@@ -174,7 +168,7 @@ class _Queue:
         self._signs_at.pop(source, None)
         return bytes(self.held.pop(source, b""))
 
-    def give(self, source: Source, data: bytes) -> bytes:
+    def _give(self, source: Source, data: bytes) -> bytes:
         """Have it take as much as there is time for; return what is left."""
         at = 0
         while at < len(data) and self._has_time():

@@ -30,7 +30,10 @@ class Strangers:
         host: str,
         within_s: float,
     ) -> None:
-        """Have `client` take over `own` once there is a key; close it if its host has too many."""
+        """Have `client` take over `own` once there is a key; close it if its host has too many.
+
+        To agree on one may take `within_s`, and so may the connection's end.
+        """
         if not self._hosts.admit(host):
             own.close()
             return
@@ -44,7 +47,7 @@ class Strangers:
     ) -> None:
         try:
             with suppress(OSError):  # whatever goes wrong is its own affair
-                await self._handshakes.agree(client, own, tls, within_s)
+                await self._handshakes.agree(client, own, tls, within_s, within_s)
         finally:
             self.forget(client)
 

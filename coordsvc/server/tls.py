@@ -21,8 +21,6 @@ HANDSHAKE: Final = b"\x16"
 """With this begins who speaks TLS."""
 SHUTDOWN_S: Final = 1.0
 """How long the other side may take to say that it has heard the end."""
-RECORD_BYTES: Final = 16_384
-"""The most that one record carries (RFC 8446, section 5.1)."""
 
 _ASKS: Final = {
     NONE: ssl.CERT_NONE,
@@ -208,14 +206,6 @@ async def first_byte(own: socket.socket) -> bytes:
     if not first:
         raise ConnectionResetError("it has hung up")
     return first
-
-
-def write_in_records(transport: asyncio.Transport, data: bytes) -> None:
-    """Write to a connection over TLS, whose buffer keeps for good the largest size it has had."""
-    for at in range(0, len(data), RECORD_BYTES):
-        if transport.is_closing():
-            return
-        transport.write(data[at : at + RECORD_BYTES])
 
 
 def name_of(subject: Subject) -> str:

@@ -165,8 +165,7 @@ class Door:
         self._leaving = [one for one in self._leaving if one in inside]
         self._lines = {one: line for one, line in self._lines.items() if one in inside}
         for line in filter(None, map(self._lines.get, self._leaving[:-LEAVING_MAX])):
-            with suppress(AttributeError):  # asyncio's own TLS, when it was closed twice
-                line.abort()
+            line.abort()
 
 
 def _handler(server: web.Server) -> web.RequestHandler:

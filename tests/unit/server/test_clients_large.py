@@ -1,12 +1,10 @@
 """Large values on their way to many clients, which echo."""
 
 import asyncio
-from unittest.mock import Mock
 
 import pytest
 
-from coordsvc.server.clients import BYTES_PER_TURN, ClientSocket
-from coordsvc.server.tls import RECORD_BYTES
+from coordsvc.server.clients import BYTES_PER_TURN
 from tests.unit.server import test_clients
 from tests.unit.server.echo import EchoTalk
 from tests.unit.server.test_clients import begin
@@ -48,27 +46,3 @@ async def test_answers_that_are_given_on_the_spot_have_their_share_of_a_turn_too
     assert not EchoTalk.made[0].out, "in the next turn there is room again"
     for _, writer in dialled:
         writer.close()
-
-
-@pytest.mark.parametrize(
-    ("secure", "size", "writes"),
-    [
-        (True, RECORD_BYTES, [RECORD_BYTES]),
-        (True, 2 * RECORD_BYTES + 1, [RECORD_BYTES, RECORD_BYTES, 1]),
-        (False, 2 * RECORD_BYTES + 1, [2 * RECORD_BYTES + 1]),
-    ],
-)
-async def test_over_tls_it_is_written_record_by_record(port, secure, size, writes):
-    """Or each who was once sent a megabyte would keep one."""
-    written, large = [], (bytes(range(1, 252)) * size)[:size]
-    transport = Mock(spec=asyncio.Transport, write=written.append, get_extra_info={}.get)
-    transport.is_closing.return_value = False
-    socket = ClientSocket(port, secure=secure)
-    socket.connection_made(transport)
-    socket.data_received(b"X")
-    written.clear()
-    EchoTalk.made[0].out = large
-    socket.flush()
-    socket.connection_lost(None)
-    assert [len(each) for each in written] == writes
-    assert b"".join(written) == large

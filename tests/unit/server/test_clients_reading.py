@@ -60,7 +60,7 @@ async def test_much_at_once_is_taken_over_several_rounds_of_the_loop_in_its_orde
     (socket,) = port.sockets
     much = b"".join(b"%8d" % number for number in range(intake.PORTION_BYTES // 2))
     socket.data_received(much)
-    socket.data_received(b"late")  # as TLS may
+    socket.data_received(b"late")
     assert port.driver.counters.bytes_in == 1 + intake.PORTION_BYTES
     assert not socket._transport.is_reading()
     assert not EchoTalk.made[0].signs
@@ -121,9 +121,7 @@ async def test_what_is_held_is_answered_before_the_end_of_the_stream_closes(port
     (socket,) = port.sockets
     much = b"X" * 3 * intake.PORTION_BYTES
     socket.data_received(much)
-    monkeypatch.setattr(intake, "SHARE_MS", 60_000)
-    socket.eof_received()  # as TLS does, held or not
-    socket.close()
+    writer.write_eof()
     async with asyncio.timeout(5):
         assert await reader.read() == much
     writer.close()
@@ -218,7 +216,6 @@ async def test_a_ping_that_has_to_wait_counts_as_it_comes_and_meanwhile(port, cr
 
 
 async def test_a_farewell_that_has_to_wait_is_heard_though_its_connection_is_lost(port, crowded):
-    """On uvloop, TLS may end without `eof_received`."""
     socket, talk = crowded()
     socket.data_received(b"bye")
     assert not talk.closed
@@ -299,11 +296,11 @@ async def test_a_greeting_that_waits_goes_with_its_connection(port, greeters):
     assert len(EchoTalk.made) == len(port.connections) == 3
 
 
-async def test_who_hang_up_together_are_closed_in_turns_unless_tls_does_it(port, monkeypatch):
+async def test_who_hang_up_together_are_closed_in_turns_also_over_tls(port, monkeypatch):
     monkeypatch.setattr(closing, "CLOSED_PER_ROUND", 1)
     sockets = [connected(port), connected(port), connected(port, secure=True)]
-    assert [socket.eof_received() for socket in sockets] == [True, True, False]
-    for closed in ([True, False, False], [True, True, False]):
+    assert [socket.eof_received() for socket in sockets] == [True, True, True]
+    for closed in ([True, False, False], [True, True, False], [True, True, True]):
         assert [socket._transport.close.called for socket in sockets] == closed
         await asyncio.sleep(0)
 

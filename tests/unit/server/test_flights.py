@@ -9,7 +9,9 @@ import ssl
 import pytest
 import uvloop
 
+from coordsvc.server.deciphering import Deciphering
 from coordsvc.server.flights import PIECE_BYTES, Flights
+from coordsvc.server.secured import Secured
 from coordsvc.server.tls import REQUIRED, server_context
 from coordsvc.server.turns import Turns
 from tests.certificates import authority, signed
@@ -84,7 +86,11 @@ class Call:
         assert self.complaints == []
 
     def secure(self):
-        return asyncio.create_task(self.flights.secure(self.heard, self.accepts, 1.0))
+        return asyncio.create_task(self._secure())
+
+    async def _secure(self):
+        raw, cipher = await self.flights.agree(self.accepts)
+        Secured(raw, cipher, Deciphering(), 1.0).begin(self.heard)
 
     def flight(self):
         with contextlib.suppress(ssl.SSLWantReadError):

@@ -47,8 +47,8 @@ class Door:
         caller.sendall(words)
         for each in (caller, own):
             each.setblocking(False)
-        agreeing = asyncio.create_task(self.handshakes.agree(protocol(), own, self.tls, within_s))
-        return caller, own, agreeing
+        agreeing = self.handshakes.agree(protocol(), own, self.tls, within_s, 1.0)
+        return caller, own, asyncio.create_task(agreeing)
 
     async def count_turns(self, *, until):
         async with asyncio.timeout(20):

@@ -216,16 +216,6 @@ async def test_the_rests_of_many_frames_take_turns_too_and_nothing_overtakes_the
     assert crowd[-1].bodies == [bytes(9_000), b"late"]
 
 
-async def test_streams_that_end_have_one_share_among_them_and_what_is_left_is_dropped(stand):
-    Source(stand, "").send(portions(b"1"))
-    crowd = [Source(stand, name, cost_ms=0.4 * SHARE_MS) for name in "abc"]
-    for source in crowd:
-        source.send(portions(b"1", b"2"))
-        stand.intake.finish(source)
-    await rounds(3)
-    assert [source.taken for source in crowd] == [portions(b"1", b"2"), portions(b"1"), b""]
-
-
 async def test_its_own_clock_tells_milliseconds(stand, monkeypatch):
     monkeypatch.setattr("time.monotonic", lambda: stand.now / 1000)
     stand.intake = Intake()
@@ -286,17 +276,13 @@ async def test_who_sends_little_and_who_sends_bulk_do_not_wait_for_one_another(s
 @pytest.mark.parametrize(
     "sizes", [(1, 1), (FEW_BYTES + 1, LITTLE_BYTES + 1), (LITTLE_BYTES + 1, 1)]
 )
-@pytest.mark.parametrize("ends", [False, True])
-async def test_nothing_overtakes_by_the_other_queue(stand, sizes, ends):
+async def test_nothing_overtakes_by_the_other_queue(stand, sizes):
     first, second = b"1" * sizes[0], b"2" * sizes[1]
     Source(stand, "a").send(first)
     source = Source(stand, "b")
     source.send(first)
     source.send(second)
     assert (source.taken, source.held) == (b"", True)
-    if ends:
-        stand.intake.finish(source)
-        assert source.taken == first + second
     await rounds(2)
     assert source.taken == first + second
 
@@ -342,11 +328,10 @@ async def test_who_waits_with_few_bytes_is_read_on_until_they_are_many(stand, bu
     assert source.taken == b"few" + bytes(LITTLE_BYTES)
 
 
-@pytest.mark.parametrize("end", [Intake.finish, Intake.forget])
-async def test_few_last_words_are_taken_once_however_little_time_there_is(stand, end):
+async def test_few_last_words_are_taken_once_however_little_time_there_is(stand):
     crowd = send_few(stand, 5, SHARE_MS)
     for source in crowd:
-        end(stand.intake, source)
+        stand.intake.forget(source)
     await rounds(5)
     assert {source.taken for source in crowd} == {b"few"}
 

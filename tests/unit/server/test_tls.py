@@ -1,5 +1,4 @@
 import ssl
-from unittest.mock import Mock
 
 import pytest
 
@@ -7,13 +6,11 @@ from coordsvc.base.errors import SetupError
 from coordsvc.server.tls import (
     NONE,
     OPTIONAL,
-    RECORD_BYTES,
     REQUIRED,
     http_contexts,
     member_contexts,
     name_of,
     server_context,
-    write_in_records,
 )
 from tests.certificates import authority, signed
 
@@ -127,9 +124,3 @@ def test_http_asks_nobody_for_a_certificate_and_trusts_who_signs_for_the_members
         shake(made.accepts, http_contexts(**given, authorities=(stranger.certificate,)).dials)
     with pytest.raises(SetupError, match="no certificates"):
         http_contexts(**given, authorities=(server.key,))
-
-
-def test_nothing_more_is_encrypted_for_who_has_left():
-    transport = Mock(**{"is_closing.side_effect": [False, True]})
-    write_in_records(transport, bytes(9 * RECORD_BYTES))
-    assert transport.write.call_count == 1

@@ -1,0 +1,59 @@
+"""The time for deciphering, and who waits for it."""
+
+import asyncio
+
+import pytest
+
+from coordsvc.server.deciphering import SHARE_S, Deciphering, Share
+from coordsvc.server.intake import FEW_BYTES
+
+
+def line_up(share, names, done, cost_s):
+    for name in names:
+        share.add(lambda name=name: (done.append(name), share.spend(cost_s)))
+
+
+async def test_it_is_free_until_it_is_used_up_and_again_in_the_next_round():
+    share = Share()
+    for _ in range(2):
+        share.spend(0.6 * SHARE_S)
+        assert share.is_free
+        share.spend(0.6 * SHARE_S)
+        assert not share.is_free
+        await asyncio.sleep(0)
+        assert share.is_free
+
+
+async def test_who_wait_go_in_their_order_a_share_in_each_round_and_nobody_passes_them():
+    share, done = Share(), []
+    line_up(share, "abcde", done, 0.6 * SHARE_S)
+    for so_far in ("", "ab", "abcd"):
+        assert ("".join(done), share.is_free) == (so_far, False)
+        await asyncio.sleep(0)
+    assert ("".join(done), share.is_free) == ("abcde", True)
+
+
+async def test_the_last_of_a_line_may_use_it_up_too():
+    share = Share()
+    line_up(share, "a", [], SHARE_S)
+    await asyncio.sleep(0)
+    assert not share.is_free
+    await asyncio.sleep(0)
+    assert share.is_free
+
+
+async def test_one_that_fails_does_not_stop_the_line():
+    share, done, complaints = Share(), [], []
+    asyncio.get_running_loop().set_exception_handler(lambda _, about: complaints.append(about))
+    share.add(lambda: 1 / 0)
+    line_up(share, "a", done, 0)
+    for _ in range(2):
+        await asyncio.sleep(0)
+    assert (done, len(complaints), share.is_free) == (["a"], 1, True)
+
+
+@pytest.mark.parametrize(("used", "other"), [(FEW_BYTES, FEW_BYTES + 1), (FEW_BYTES + 1, 0)])
+async def test_few_bytes_and_more_do_not_wait_for_one_another(used, other):
+    port = Deciphering()
+    port.share_for(used).spend(SHARE_S)
+    assert (port.share_for(used).is_free, port.share_for(other).is_free) == (False, True)
