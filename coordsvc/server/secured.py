@@ -155,7 +155,8 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         return not (self._is_paused or self.is_closing())
 
     def _decipher_a_turn(self) -> bytes:
-        kept, said, at = self._kept, list[bytes](), 0
+        said: list[bytes] = []
+        kept, at = self._kept, 0
         began = now = perf_counter()
         try:
             while at < len(kept) and now - began < TURN_S:
@@ -192,7 +193,8 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         """Send it; nothing is sent once the connection is closing."""
         if not data or self.is_closing():
             return
-        records, at, size = list[bytes](), 0, len(data)
+        records: list[bytes] = []
+        at, size = 0, len(data)
         try:
             while at < size:
                 at += self._tls.write(data[at : at + RECORD_BYTES])
