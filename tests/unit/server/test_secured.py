@@ -7,6 +7,7 @@ import itertools
 import socket
 import ssl
 import sys
+from unittest.mock import Mock
 
 import pytest
 
@@ -190,6 +191,12 @@ async def test_a_pause_holds_back_what_has_come_and_its_end(call, ends_by):
     assert call.wire.ends == ["close"]
 
 
+async def test_a_pause_is_the_sockets(call):
+    for ask, reads in ((call.node.pause_reading, False), (call.node.resume_reading, True)):
+        ask()
+        assert call.wire.reads == reads
+
+
 async def test_who_pauses_at_the_last_words_can_answer_them_before_the_end(call):
     call.heard.data_received = lambda _: call.node.pause_reading()
     call.node.data_received(call.sealed(b"ask") + call.last_word() + b"and what is no TLS")
@@ -204,8 +211,8 @@ async def test_who_pauses_at_the_last_words_can_answer_them_before_the_end(call)
 async def test_the_end_is_told_once_and_closing_may_be_left_to_the_protocol(call):
     call.heard.closes_itself = True
     call.node.data_received(call.last_word())
+    call.node.data_received(b"no TLS any more")
     assert call.node.eof_received()
-    call.node.data_received(b"late")
     await rounds(3)
     assert (call.heard.events, call.wire.ends, call.wire.reads) == (["end"], [], False)
 
@@ -245,6 +252,20 @@ async def test_a_protocol_that_fails_to_begin_leaves_no_connection(contexts):
     assert call.wire.ends == ["abort"]
 
 
+async def test_what_tls_itself_has_to_answer_leaves_at_once(call):
+    """Such as that it will not negotiate anew; Python has no way to ask for that."""
+    call.cipher.outgoing.write(b"no")
+    call.node.data_received(call.sealed(b"ask"))
+    assert call.wire.sent == b"no"
+
+
+async def test_where_tls_cannot_write_the_connection_ends_and_the_writer_goes_on(contexts):
+    call = Call(contexts)
+    call.cipher = call.cipher._replace(tls=Mock(**{"write.side_effect": ssl.SSLWantReadError}))
+    call.over(Wire()).node.write(b"answer")
+    assert call.wire.ends == ["abort"]
+
+
 class Gauge:
     """Stands before one of OpenSSL's buffers, and notes the most that it has held."""
 
@@ -280,6 +301,14 @@ async def test_nothing_is_sent_or_heard_once_it_is_closing(call, end):
     await rounds(5)
     assert call.node.is_closing()
     assert (call.heard.said, call.wire.sent, call.wire.ends) == before
+
+
+async def test_once_it_is_lost_no_deadline_keeps_it(contexts):
+    call = Call(contexts).over(Wire(), shutdown_s=0)
+    call.node.close()
+    call.node.connection_lost(None)
+    await asyncio.sleep(0.01)
+    assert call.wire.ends == ["eof"]
 
 
 async def test_what_comes_after_close_is_read_and_not_kept(call):
