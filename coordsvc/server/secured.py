@@ -80,7 +80,7 @@ class Secured(asyncio.Transport, asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Pass on what it says, now or in its turn."""
-        if self._has_ended or self._deadline is not None:
+        if self._deadline is not None:
             return
         self._kept += data
         self._tell_if_there_is_time()

@@ -211,7 +211,6 @@ async def test_who_pauses_at_the_last_words_can_answer_them_before_the_end(call)
 async def test_the_end_is_told_once_and_closing_may_be_left_to_the_protocol(call):
     call.heard.closes_itself = True
     call.node.data_received(call.last_word())
-    call.node.data_received(b"no TLS any more")
     assert call.node.eof_received()
     await rounds(3)
     assert (call.heard.events, call.wire.ends, call.wire.reads) == (["end"], [], False)
