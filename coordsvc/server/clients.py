@@ -366,16 +366,20 @@ class ClientSocket(asyncio.Protocol):
     def hold(self, is_so: bool, reads_on: bool = False) -> None:
         """The intake holds bytes of this connection, or no longer. They may be a ping."""
         self._held = is_so
-        if is_so and self._conversation is not None:
-            self._conversation.vouch()
+        if is_so:
+            self.vouch()
         if self._unread != (is_so and not reads_on):
             self._unread = not self._unread
             self._read_or_not()
 
-    def show_life(self) -> None:
-        """The intake still holds bytes. ZooKeeper's protocol has no word that means nothing."""
+    def vouch(self) -> None:
+        """Count the client as heard from: what it has sent waits, and its pings behind that."""
         if self._conversation is not None:
             self._conversation.vouch()
+
+    def show_life(self) -> None:
+        """The intake still holds bytes. ZooKeeper's protocol has no word that means nothing."""
+        self.vouch()
         if isinstance(self._conversation, NativeConversation):
             self._conversation.show_life()
             self._driver.schedule()

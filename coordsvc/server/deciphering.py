@@ -7,24 +7,35 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
-from typing import Final
+from time import monotonic
+from typing import Final, Protocol
 
-from coordsvc.server.intake import FEW_BYTES
+from coordsvc.server.intake import FEW_BYTES, SIGN_OF_LIFE_MS
 
 SHARE_S: Final = 0.01
 """Enough for ten megabytes in whole records, or thousands of short ones."""
 
 
+class Waiter(Protocol):
+    """A connection."""
+
+    def have_turn(self) -> None:
+        """Decipher, and `spend` what that takes."""
+
+    def still_waits(self) -> None:
+        """It is so: a thousand who flood the node take seconds."""
+
+
 class Share:
     """Time that is renewed in the round after it is used up, and the line of those who wait."""
 
-    __slots__ = ("_is_due", "_left_s", "_waiting")
+    __slots__ = ("_is_due", "_left_s", "_remind_at", "_waiting")
 
     def __init__(self) -> None:
         self._left_s = SHARE_S
         self._is_due = False
-        self._waiting: deque[Callable[[], None]] = deque()
+        self._waiting: deque[Waiter] = deque()
+        self._remind_at = 0.0
 
     @property
     def is_free(self) -> bool:
@@ -37,9 +48,9 @@ class Share:
         if self._left_s <= 0:
             self._renew_soon()
 
-    def add(self, work: Callable[[], None]) -> None:
-        """Have it done in its turn; it is to `spend` what it takes."""
-        self._waiting.append(work)
+    def add(self, waiter: Waiter) -> None:
+        """Put it at the end of the line."""
+        self._waiting.append(waiter)
         self._renew_soon()
 
     def _renew_soon(self) -> None:
@@ -51,11 +62,18 @@ class Share:
         self._left_s = SHARE_S
         try:
             while self._waiting and self._left_s > 0:
-                self._waiting.popleft()()
+                self._waiting.popleft().have_turn()
+            self._remind()
         finally:
             self._is_due = False
             if self._waiting or self._left_s <= 0:
                 self._renew_soon()
+
+    def _remind(self) -> None:
+        if monotonic() >= self._remind_at:
+            for waiter in self._waiting:
+                waiter.still_waits()
+            self._remind_at = monotonic() + SIGN_OF_LIFE_MS / 1000
 
 
 class Deciphering:

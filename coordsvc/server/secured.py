@@ -11,7 +11,7 @@ import asyncio
 import ssl
 from contextlib import suppress
 from time import perf_counter
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol, runtime_checkable
 
 from coordsvc.server.deciphering import Deciphering
 
@@ -20,6 +20,17 @@ RECORD_BYTES: Final = 16_384
 its buffers keep for good the largest size that they have had."""
 TURN_S: Final = 0.001
 """After so long the rest of a read waits behind those of others. Whole records take less."""
+ANSWERS_BYTES_MAX: Final = 4_096
+"""What TLS may answer by itself between two writes of the protocol: 150 key updates. No pause
+holds these back, so a caller that does not read could fill the memory with them."""
+
+
+@runtime_checkable
+class Vouching(Protocol):
+    """A protocol that takes silence amiss."""
+
+    def vouch(self) -> None:
+        """Count the caller as heard from: what it has sent waits to be deciphered."""
 
 
 class Cipher(NamedTuple):
@@ -40,8 +51,9 @@ class Secured(asyncio.Transport, asyncio.Protocol):
     """Stands between a socket and the protocol that is spoken over it."""
 
     __slots__ = (
-        "_deadline", "_deciphering", "_has_ended", "_incoming", "_is_paused", "_is_told",
-        "_kept", "_outgoing", "_protocol", "_raw", "_shutdown_s", "_tls", "_waits",
+        "_answers_bytes", "_certificate", "_deadline", "_deciphering", "_has_ended", "_incoming",
+        "_is_paused", "_is_told", "_kept", "_outgoing", "_protocol", "_raw", "_shutdown_s", "_tls",
+        "_vouching", "_waits",
     )  # fmt: skip
 
     def __init__(
@@ -53,6 +65,10 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         self._deciphering = deciphering
         self._shutdown_s = shutdown_s
         self._protocol: asyncio.Protocol | None = None
+        self._vouching: Vouching | None = None
+        self._certificate: object = None
+        """The caller's. OpenSSL does not tell it once the caller has begun to shake hands again."""
+        self._answers_bytes = 0
         self._kept = self._incoming.read()
         """Read, and not deciphered yet. While there is any, no more is read."""
         self._waits = False
@@ -68,8 +84,10 @@ class Secured(asyncio.Transport, asyncio.Protocol):
     def begin(self, protocol: asyncio.Protocol) -> None:
         """Take the socket over for `protocol`, with what came behind the handshake."""
         self._protocol = protocol
+        self._vouching = protocol if isinstance(protocol, Vouching) else None
         self._raw.set_protocol(self)
         try:
+            self._certificate = self._tls.getpeercert()
             protocol.connection_made(self)
         except BaseException:
             self.abort()
@@ -80,22 +98,19 @@ class Secured(asyncio.Transport, asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Pass on what it says, now or in its turn."""
-        if self._deadline is not None:
-            return
         self._kept += data
         self._tell_if_there_is_time()
 
     def eof_received(self) -> bool:
         """Nothing more comes. Closing is left to us: what is said meanwhile can still leave."""
         self._has_ended = True
-        if self._deadline is not None:
-            return False
         self._tell_if_there_is_time()
         return True
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Tell the protocol, and let go of it."""
-        protocol, self._protocol, self._kept = self._protocol, None, b""
+        protocol, self._kept = self._protocol, b""
+        self._protocol = self._vouching = None
         if self._deadline is not None:
             self._deadline.cancel()
         if protocol is not None:
@@ -111,26 +126,10 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         if self._protocol is not None:
             self._protocol.resume_writing()
 
-    def _tell_if_there_is_time(self) -> None:
-        if not self._waits and self._deciphering.share_for(len(self._kept)).is_free:
-            self._tell()
-        if self._kept or self._has_ended:
-            self._go_on()
+    # What the line tells
 
-    def _go_on(self) -> None:
-        """Read on, or not; stand in line if anything is left to tell the protocol."""
-        if self.is_closing():
-            return
-        is_left = bool(self._kept) or (self._has_ended and not self._is_told)
-        if is_left and not self._is_paused and not self._waits:
-            self._waits = True
-            self._deciphering.share_for(len(self._kept)).add(self._have_turn)
-        if is_left or self._is_paused or self._has_ended:
-            self._raw.pause_reading()
-        else:
-            self._raw.resume_reading()
-
-    def _have_turn(self) -> None:
+    def have_turn(self) -> None:
+        """Decipher what is next."""
         self._waits = False
         try:
             self._tell()
@@ -139,20 +138,48 @@ class Secured(asyncio.Transport, asyncio.Protocol):
             raise
         self._go_on()
 
+    def still_waits(self) -> None:
+        """Tell a protocol that wants to know: the caller's pings are not read meanwhile."""
+        if self._vouching is not None:
+            self._vouching.vouch()
+
+    def _tell_if_there_is_time(self) -> None:
+        if not self._waits and self._deciphering.share_for(len(self._kept)).is_free:
+            self._tell()
+        if self._kept or self._has_ended:
+            self._go_on()
+
+    def _go_on(self) -> None:
+        """Read on, or not; stand in line if anything is left to tell the protocol."""
+        if self._raw.is_closing():
+            return
+        is_left = bool(self._kept) or (self._has_ended and not self._is_told)
+        if is_left and not self._is_paused and not self._waits:
+            self._waits = True
+            self._deciphering.share_for(len(self._kept)).add(self)
+        if is_left or self._is_paused or self._has_ended:
+            self._raw.pause_reading()
+        else:
+            self._raw.resume_reading()
+
     def _tell(self) -> None:
         """Hand over what is deciphered in one turn; then the end, if that is all that is left."""
         protocol = self._protocol
         if protocol is None:
             return
-        if self._kept and self._may_tell() and (said := self._decipher_a_turn()):
-            protocol.data_received(said)
-        if self._has_ended and not (self._kept or self._is_told) and self._may_tell():
+        if self._kept and self._may_go_on():
+            said = self._decipher_a_turn()
+            if said and self._deadline is None:
+                protocol.data_received(said)
+        if self._has_ended and not (self._kept or self._is_told) and self._may_go_on():
             self._is_told = True
-            if not protocol.eof_received():
+            if self._deadline is not None:
+                self._raw.close()
+            elif not protocol.eof_received():
                 self.close()
 
-    def _may_tell(self) -> bool:
-        return not (self._is_paused or self.is_closing())
+    def _may_go_on(self) -> bool:
+        return not (self._is_paused or self._raw.is_closing())
 
     def _decipher_a_turn(self) -> bytes:
         said: list[bytes] = []
@@ -172,8 +199,16 @@ class Secured(asyncio.Transport, asyncio.Protocol):
             self._deciphering.share_for(len(kept)).spend(perf_counter() - began)
         self._kept = kept[at:]
         if self._outgoing.pending:
-            self._raw.write(self._outgoing.read())
+            self._send_what_tls_answers()
         return b"".join(said)
+
+    def _send_what_tls_answers(self) -> None:
+        answers = self._outgoing.read()
+        self._answers_bytes += len(answers)
+        if self._answers_bytes > ANSWERS_BYTES_MAX:
+            self.abort()
+        elif self._deadline is None:
+            self._raw.write(answers)
 
     def _decipher(self, said: list[bytes]) -> bool:
         """Add what all whole records say; return False if the last one says that no more come."""
@@ -185,6 +220,8 @@ class Secured(asyncio.Transport, asyncio.Protocol):
                 said.append(words)
         except ssl.SSLWantReadError:
             pass
+        except ssl.SSLZeroReturnError:  # the same word, after ours
+            return False
         return True
 
     # What the protocol asks
@@ -202,11 +239,12 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         except ssl.SSLError:  # the caller has begun a handshake anew, which is not allowed
             self.abort()
             return
+        self._answers_bytes = 0
         self._raw.write(b"".join(records))
 
     def pause_reading(self) -> None:
         """Tell the protocol nothing of what comes, nor of its end, until `resume_reading`."""
-        self._is_paused = True
+        self._is_paused = self._deadline is None
         self._go_on()
 
     def resume_reading(self) -> None:
@@ -223,7 +261,7 @@ class Secured(asyncio.Transport, asyncio.Protocol):
         if name == "sslcontext":
             return self._tls.context
         if name == "peercert":
-            return self._tls.getpeercert()
+            return self._certificate
         return self._raw.get_extra_info(name, default)
 
     def is_closing(self) -> bool:
@@ -233,20 +271,19 @@ class Secured(asyncio.Transport, asyncio.Protocol):
     def close(self) -> None:
         """Say that all is said, and close when that is sent and the caller has ended too.
 
-        Until then what comes is dropped: left unread it would reset the connection, and with that
-        what the caller has yet to receive.
+        Until then what comes is deciphered in its turn, and dropped: left unread it would reset
+        the connection, and with that what the caller has yet to receive.
         """
         if self.is_closing():
             return
         self._deadline = asyncio.get_running_loop().call_later(self._shutdown_s, self._raw.abort)
-        self._kept = b""
         with suppress(ssl.SSLError):  # it wants to wait for the caller's word
             self._tls.unwrap()
         self._raw.write(self._outgoing.read())
         if self._has_ended or self._raw.is_closing():
             self._raw.close()
             return
-        self._raw.resume_reading()
+        self.resume_reading()
         try:
             self._raw.write_eof()
         except OSError:

@@ -8,6 +8,7 @@ import pytest
 
 from coordsvc.server import closing, intake, socket_options
 from coordsvc.server.clients import ClientSocket
+from coordsvc.server.secured import Vouching
 from coordsvc_client.wire.framing import frame_of
 from tests.unit.server import test_clients
 from tests.unit.server.echo import EchoTalk
@@ -213,6 +214,13 @@ async def test_a_ping_that_has_to_wait_counts_as_it_comes_and_meanwhile(port, cr
     for vouched, taken in ((1, 0), (2, 0), (2, 4)):
         assert (talk.vouched, port.driver.counters.bytes_in) == (vouched, len(greeting) + taken)
         await asyncio.sleep(0)
+
+
+async def test_so_does_what_waits_to_be_deciphered(port, crowded):
+    socket, talk = crowded()
+    assert isinstance(socket, Vouching)
+    socket.vouch()
+    assert talk.vouched == 1
 
 
 async def test_a_farewell_that_has_to_wait_is_heard_though_its_connection_is_lost(port, crowded):

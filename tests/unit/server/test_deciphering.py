@@ -1,16 +1,18 @@
 """The time for deciphering, and who waits for it."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
+from coordsvc.server import deciphering
 from coordsvc.server.deciphering import SHARE_S, Deciphering, Share
-from coordsvc.server.intake import FEW_BYTES
+from coordsvc.server.intake import FEW_BYTES, SIGN_OF_LIFE_MS
 
 
 def line_up(share, names, done, cost_s):
     for name in names:
-        share.add(lambda name=name: (done.append(name), share.spend(cost_s)))
+        share.add(Mock(have_turn=lambda name=name: (done.append(name), share.spend(cost_s))))
 
 
 async def test_it_is_free_until_it_is_used_up_and_again_in_the_next_round():
@@ -42,10 +44,21 @@ async def test_the_last_of_a_line_may_use_it_up_too():
     assert share.is_free
 
 
+async def test_who_still_waits_is_told_so_now_and_then(monkeypatch):
+    share, last, counts = Share(), Mock(), []
+    line_up(share, "abcdef", [], SHARE_S)
+    share.add(last)
+    for now in (1, 1.9, 2.1, 2.2, 3.2):
+        monkeypatch.setattr(deciphering, "monotonic", lambda now=now: now * SIGN_OF_LIFE_MS / 1000)
+        await asyncio.sleep(0)
+        counts.append(last.still_waits.call_count)
+    assert counts == [1, 1, 2, 2, 3]
+
+
 async def test_one_that_fails_does_not_stop_the_line():
     share, done, complaints = Share(), [], []
     asyncio.get_running_loop().set_exception_handler(lambda _, about: complaints.append(about))
-    share.add(lambda: 1 / 0)
+    share.add(Mock(have_turn=lambda: 1 / 0))
     line_up(share, "a", done, 0)
     for _ in range(2):
         await asyncio.sleep(0)

@@ -6,14 +6,13 @@ import gc
 import itertools
 import socket
 import ssl
-import sys
 from unittest.mock import Mock
 
 import pytest
 
 from coordsvc.server import secured
 from coordsvc.server.deciphering import SHARE_S, Deciphering
-from coordsvc.server.secured import RECORD_BYTES, TURN_S, Cipher, Secured
+from coordsvc.server.secured import ANSWERS_BYTES_MAX, RECORD_BYTES, TURN_S, Cipher, Secured
 from tests.unit.server import test_flights
 from tests.unit.server.test_flights import VERSIONS, until
 
@@ -256,6 +255,39 @@ async def test_what_tls_itself_has_to_answer_leaves_at_once(call):
     call.cipher.outgoing.write(b"no")
     call.node.data_received(call.sealed(b"ask"))
     assert call.wire.sent == b"no"
+    call.node.close()
+    call.cipher.outgoing.write(b"too late")
+    call.node.data_received(call.sealed(b"ask"))
+    assert call.wire.ends == ["eof"]
+
+
+async def test_who_has_tls_answer_much_more_than_the_protocol_does_is_cut_off(call):
+    for size, ends in ((ANSWERS_BYTES_MAX - 1, []), (ANSWERS_BYTES_MAX, ["abort"])):
+        call.node.write(b"answer")
+        for part in (size, 1):
+            call.cipher.outgoing.write(bytes(part))
+            call.node.data_received(call.sealed(b"ask"))
+        await rounds(2)
+        assert call.wire.ends == ends
+
+
+async def test_the_certificate_is_known_though_the_caller_shakes_hands_again(contexts):
+    call = Call(contexts)
+    tls = Mock(wraps=call.cipher.tls)
+    call.cipher = call.cipher._replace(tls=tls)
+    call.over(Wire())
+    tls.getpeercert.side_effect = ValueError("handshake not done yet")
+    assert call.node.get_extra_info("peercert")["subject"] == ((("commonName", "ann"),),)
+
+
+@pytest.mark.usefixtures("costly")
+async def test_a_protocol_that_can_vouches_for_who_waits_in_the_line(contexts):
+    port, calls = Deciphering(), [Call(contexts) for _ in range(2)]
+    calls[1].heard.vouch = Mock()
+    for call in calls:
+        call.over(Wire(), port).node.data_received(call.sealed(some(20 * RECORD_BYTES)))
+    await rounds(1)
+    assert calls[1].heard.vouch.called
 
 
 async def test_where_tls_cannot_write_the_connection_ends_and_the_writer_goes_on(contexts):
@@ -310,15 +342,29 @@ async def test_once_it_is_lost_no_deadline_keeps_it(contexts):
     assert call.wire.ends == ["eof"]
 
 
-async def test_what_comes_after_close_is_read_and_not_kept(call):
+@pytest.mark.usefixtures("costly")
+@pytest.mark.parametrize("ends_by", ["TLS", "TCP"])
+async def test_what_comes_after_close_takes_turns_too_up_to_its_end(call, ends_by):
     call.node.pause_reading()
     call.node.close()
     call.node.pause_reading()
-    more = bytes(99)
-    references = sys.getrefcount(more)
-    call.node.data_received(more)
-    assert (call.wire.reads, sys.getrefcount(more)) == (True, references)
-    assert not call.node.eof_received()
+    assert call.wire.reads
+    call.node.data_received(call.sealed(some(3 * RECORD_BYTES)))
+    assert not call.wire.reads
+    await rounds(3)
+    assert (call.wire.reads, call.wire.ends) == (True, ["eof"])
+    if ends_by == "TLS":
+        call.node.data_received(call.last_word())
+    else:
+        call.node.eof_received()
+    await rounds(3)
+    assert (call.heard.said, call.heard.events, call.wire.ends) == (b"", [], ["eof", "close"])
+
+
+async def test_what_is_no_tls_is_cut_off_after_close_too(call):
+    call.node.close()
+    call.node.data_received(bytes(99))
+    assert call.wire.ends == ["eof", "abort"]
 
 
 @contextlib.asynccontextmanager
@@ -330,7 +376,9 @@ async def on_sockets(contexts, shutdown_s=30.0):
     loop, complaints = asyncio.get_running_loop(), []
     loop.set_exception_handler(lambda _, about: complaints.append(about))
     raw, _ = await loop.connect_accepted_socket(asyncio.Protocol, own)
-    call = Call(contexts).over(raw, shutdown_s=shutdown_s)
+    call = Call(contexts)
+    call.heard.vouch = Mock()
+    call.over(raw, shutdown_s=shutdown_s)
     with caller:
         yield call, caller
     await until(lambda: "lost" in call.heard.events)
