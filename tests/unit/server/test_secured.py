@@ -262,9 +262,9 @@ async def test_what_tls_itself_has_to_answer_leaves_at_once(call):
 
 
 async def test_who_has_tls_answer_much_more_than_the_protocol_does_is_cut_off(call):
-    for size, ends in ((ANSWERS_BYTES_MAX - 1, []), (ANSWERS_BYTES_MAX, ["abort"])):
+    for more, ends in ((0, []), (0, []), (1, ["abort"])):
         call.node.write(b"answer")
-        for part in (size, 1):
+        for part in (ANSWERS_BYTES_MAX, more):
             call.cipher.outgoing.write(bytes(part))
             call.node.data_received(call.sealed(b"ask"))
         await rounds(2)
@@ -346,9 +346,9 @@ async def test_once_it_is_lost_no_deadline_keeps_it(contexts):
 @pytest.mark.parametrize("ends_by", ["TLS", "TCP"])
 async def test_what_comes_after_close_takes_turns_too_up_to_its_end(call, ends_by):
     call.node.pause_reading()
-    call.node.close()
-    call.node.pause_reading()
-    assert call.wire.reads
+    for ask in (call.node.close, call.node.pause_reading):
+        ask()
+        assert call.wire.reads
     call.node.data_received(call.sealed(some(3 * RECORD_BYTES)))
     assert not call.wire.reads
     await rounds(3)
