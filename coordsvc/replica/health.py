@@ -23,7 +23,13 @@ from coordsvc.replica.desk import Desk
 from coordsvc.replica.disk_room import DiskRoom
 from coordsvc.replica.effects import Effects
 from coordsvc.replica.ports import Stateful
-from coordsvc.replica.slow_log import STUCK_MS, SlowLog, keeps_quorum_waiting
+from coordsvc.replica.slow_log import (
+    STUCK_MS,
+    WAITS_MS,
+    SlowLog,
+    keeps_quorum_waiting,
+    others_could_elect,
+)
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.transfer import PATIENCE_MS
 from coordsvc.replica.upgrade import Upgrade
@@ -172,6 +178,8 @@ class Health:
 
     def _look_at_log(self, now: Millis) -> None:
         raft, waits_ms = self._raft, self._host.writes.waits_ms(now)
+        if waits_ms >= WAITS_MS and not others_could_elect(raft, self.linked):
+            waits_ms = 0  # they may have been ahead; but as it is, reads at least are answered
         if self._slow_log.look(
             now,
             waits_ms=waits_ms,

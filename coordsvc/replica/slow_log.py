@@ -11,7 +11,7 @@ A quorum may also lack only a member that waits for a snapshot from this very di
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from typing import Final
 
 from coordsvc.base.ids import Index, Millis, NodeId
@@ -78,6 +78,11 @@ class SlowLog:
         return True
 
 
+def others_could_elect(raft: RaftNode, linked: Iterable[NodeId]) -> bool:
+    """Tell whether the `linked` are a quorum without a vote that the leader's disk must note."""
+    return Quorum(raft.membership).verdict(dict.fromkeys(linked, True)) is Verdict.WON
+
+
 def keeps_quorum_waiting(
     raft: RaftNode, linked: Container[NodeId], waiting: Container[NodeId], now: Millis
 ) -> bool:
@@ -86,12 +91,13 @@ def keeps_quorum_waiting(
     Args:
         raft: of the leader.
         linked: to whom a connection stands.
-        waiting: for a piece of a snapshot that is still to be read.
+        waiting: for a snapshot that is still to be taken, or a piece of it to be read.
         now: milliseconds of the monotonic clock.
 
     """
     up = {peer: view for peer, view in raft.peers().items() if peer in linked and view.is_up(now)}
-    ahead = {peer: True for peer, view in up.items() if view.match > raft.durable_index}
+    passed = max(raft.durable_index, raft.commit)  # who has stopped at the commit may hang too
+    ahead = {peer: True for peer, view in up.items() if view.match > passed}
     both = ahead | {peer: True for peer in up if peer in waiting}
     quorum = Quorum(raft.membership)
     return quorum.verdict(both) is Verdict.WON and quorum.verdict(ahead) is not Verdict.WON

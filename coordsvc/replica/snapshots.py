@@ -131,8 +131,8 @@ class SnapshotTraffic:
         return self._sender.active()
 
     def waiting_for_our_disk(self) -> set[NodeId]:
-        """Return who is being sent a snapshot, and has stored all that could be read of it."""
-        return set(self._sender.active()) - self._sender.owing
+        """Return who is owed a snapshot, and has stored all that could be read of it, if any."""
+        return {*self._waiting, *self._sender.active()} - self._sender.owing
 
     def link_lost(self, peer: NodeId) -> None:
         """Expect no acknowledgement of what was on its way."""

@@ -4,7 +4,9 @@ import pytest
 
 from coordsvc.raft.progress import UP_MS
 from coordsvc.replica.slow_log import REST_MS, SLOW_MS, STUCK_MS, SlowLog, keeps_quorum_waiting
+from coordsvc.replica.snapshots import TRIM_EVERY
 from coordsvc.replica.transfer import PATIENCE_MS
+from tests.unit.replica.conftest import FakeClient
 from tests.unit.replica.test_replica_snapshots import lag_behind
 
 STEP_MS = 50
@@ -124,3 +126,59 @@ def test_a_quorum_that_is_ahead_and_gets_no_further_does_not_wait_for_this_disk(
     cluster.advance(100)
     assert cluster[old].raft.commit > cluster[old].raft.durable_index
     assert not keeps_quorum_waiting(cluster[old].raft, cluster.followers, (), cluster.now)
+
+
+def hang(cluster, name):
+    """Have its disk neither write nor read any more."""
+    cluster.members[name].slow_disk = True
+    cluster.members[name].take_snapshot = cluster[name].snapshot_piece = lambda *_, **__: None
+
+
+def test_it_gives_way_also_if_that_snapshot_is_still_to_be_taken(make_cluster):
+    """As a follower it has trimmed its log without one."""
+    cluster = make_cluster(entries=100_000, kept=10)
+    first, behind, old = cluster.leader, *cluster.followers
+    cluster.isolate(behind)
+    writer = cluster.client(first)
+    for _ in range(2 * TRIM_EVERY):
+        writer.put("/a")
+    cluster.advance(UP_MS)
+    assert cluster[first].hand_over(cluster.now, old)
+    cluster.advance(500)
+    hang(cluster, old)
+    FakeClient(cluster[old]).open()
+    cluster.rejoin(behind)
+    cluster.advance(STUCK_MS - 500)
+    assert (cluster.leader, cluster[old].snapshots.sent_to()) == (old, [])
+    cluster.advance(SLOW_MS + 2_000)
+    assert cluster.leader == first
+
+
+def test_of_five_one_that_has_stopped_at_the_commit_is_not_counted_on(make_cluster):
+    cluster = make_cluster("abcde", entries=30)
+    old, behind, hung, *sound = cluster.leader, *cluster.followers
+    cluster.isolate(behind)
+    writer = lag_behind(cluster, behind)
+    hang(cluster, old)
+    writer.put("/1")
+    cluster.advance(60)
+    hang(cluster, hung)
+    for path in ("/2", "/3"):  # so much is proposed without waiting for the log
+        writer.put(path, bytes(600_000))
+    cluster.advance(100)
+    cluster.rejoin(behind)
+    cluster.advance(STUCK_MS + SLOW_MS + 2_000)
+    assert cluster.leader in sound
+    assert "/3" in cluster[cluster.leader].machine.tree.nodes
+
+
+def test_it_stays_where_a_quorum_was_ahead_of_it_and_is_there_no_more(make_cluster):
+    cluster = make_cluster()
+    old = cluster.leader
+    writer = cluster.client(old)
+    hang(cluster, old)
+    writer.put("/a")
+    cluster.advance(SLOW_MS // 2)
+    cluster.stop(cluster.followers[0])
+    cluster.advance(2 * STUCK_MS)
+    assert cluster.leader == old
