@@ -27,6 +27,7 @@ from coordsvc.server.addresses import Address
 from coordsvc.server.descriptors import high_copy
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.peer_tls import PeerTls
+from coordsvc.server.refusals import Refusals
 from coordsvc.server.socket_options import watch_over
 from coordsvc.server.tls import SHUTDOWN_S, taken_from
 from coordsvc_client.resolver import Resolver
@@ -39,8 +40,6 @@ GREETING_S: Final = 10.0
 """Who has not said who it is by then is cut off."""
 STRANGERS_MAX: Final = 64
 """Connections that have yet to say who they are; one more costs the oldest."""
-REFUSALS_MAX: Final = 64
-"""Reasons that are remembered, of which a caller can make up any number."""
 TURNED_AWAY_PAUSE_S: Final = 2.0
 """Between attempts to reach a member that does not want us."""
 # struct tcp_info of <linux/tcp.h>: eight bytes, then 32-bit numbers, of which tcpi_rtt is the 16th.
@@ -75,8 +74,7 @@ class PeerLinks:
         self._dialling: dict[NodeId, asyncio.Task[None]] = {}
         self.strangers: dict[PeerSocket, None] = {}
         """Those who have called and not yet said who they are, the oldest first."""
-        self._refusals: dict[str, NodeId | None] = {}
-        """Why others were turned away, and who if they have said it: told once, not each time."""
+        self._refusals = Refusals()
         driver.peers = self
 
     async def start(self, host: str, port: int) -> None:
@@ -135,17 +133,11 @@ class PeerLinks:
 
     def refused(self, peer: NodeId | None, reason: str) -> None:
         """Say why a link was refused, unless that is known."""
-        refusals = self._refusals
-        if reason not in refusals:
-            self.log.warning("link refused", peer=peer, reason=reason)
-        refusals[reason] = peer
-        if len(refusals) > REFUSALS_MAX:
-            del refusals[next(iter(refusals))]
+        self._refusals.tell(self.log, peer, reason, monotonic_ms())
 
     def accepted(self, peer: NodeId) -> None:
-        """Forget why it was refused, or somebody without a name: it would be news again."""
-        known = self._refusals.items()
-        self._refusals = {why: who for why, who in known if who is not None and who != peer}
+        """A link to it stands: what has kept it from that would be news again."""
+        self._refusals.forget(peer)
         if self.tls is not None:
             self.tls.linked(peer)
 

@@ -272,8 +272,7 @@ async def test_a_stranger_is_turned_away(ports):
     await finish(b)
 
 
-async def test_why_a_stranger_is_refused_is_said_once_and_not_kept_for_ever(ports, monkeypatch):
-    monkeypatch.setattr(module, "REFUSALS_MAX", 2)
+async def test_why_a_stranger_is_refused_is_said_once(ports):
     b = End("b", ports)
     b.links.log = log = Listening()
     await b.start()
@@ -282,7 +281,6 @@ async def test_why_a_stranger_is_refused_is_said_once_and_not_kept_for_ever(port
         await stranger.closed()
         stranger.writer.close()
     assert len(log.warnings) == 5
-    assert len(b.links._refusals) == 2
     await finish(b)
 
 
