@@ -9,13 +9,23 @@ import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Final, Generic, Protocol, TypeVar
 
 from coordsvc_client.errors import Closed
-from coordsvc_client.greenlets import new_loop
+from coordsvc_client.greenlets import are_threads_greenlets, new_loop, raise_in_main
 from coordsvc_client.precedence import TURNS_MAX
 
 T = TypeVar("T")
+TORN_S: Final = 1.0
+"""So long a loop may take to wind up in whose midst an exit was raised: a task may be lost."""
+
+
+class _GivenUp(SystemExit):
+    """Ends the winding up; asyncio lets only such errors out of its loop."""
+
+
+def _give_up() -> None:
+    raise _GivenUp
 
 
 class _Open(Protocol):
@@ -88,6 +98,7 @@ class LoopThread:
 
     def __init__(self) -> None:
         self.loop: asyncio.AbstractEventLoop = new_loop()
+        self._is_greenlet = are_threads_greenlets()
         self._process = os.getpid()
         self._open: set[_Open] = set()
         self._stopped = self._is_winding_up = False
@@ -102,7 +113,12 @@ class LoopThread:
             while not self._run_until_stopped():
                 pass
             self._is_winding_up = True  # also if a callback that wanted to exit was the last
-            self.loop.run_until_complete(self._wind_up())
+            with contextlib.suppress(_GivenUp):
+                self.loop.run_until_complete(self._wind_up())
+        except (SystemExit, KeyboardInterrupt) as error:
+            if not self._is_greenlet:
+                raise
+            raise_in_main(error)
         finally:
             self._stopped = True  # also if the loop has failed
             self.loop.close()
@@ -127,6 +143,11 @@ class LoopThread:
             self.loop.run_forever()
         except (SystemExit, KeyboardInterrupt) as error:
             text = "a callback of the blocking client cannot end the program: tell the main thread"
+            if self._is_greenlet:  # it may be a signal's, and to go on would miss what is half read
+                text = "an exit was raised in the midst of the blocking client, which is closed"
+                self._stopped = True
+                self.loop.call_later(TORN_S, _give_up)
+                raise_in_main(error)
             self.loop.call_exception_handler({"message": text, "exception": error})
             return self._stopped
         return True

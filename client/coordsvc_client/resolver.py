@@ -12,9 +12,10 @@ import asyncio
 import contextlib
 import ipaddress
 import socket
-import threading
 from collections import Counter
 from typing import Final, TypeAlias
+
+from coordsvc_client.greenlets import start_thread
 
 KEPT_S: Final = 15.0
 """For so long an answer that came too late is good: the turn of its host comes again by then."""
@@ -72,7 +73,7 @@ class Resolver:
                 loop.call_soon_threadsafe(answered, answer)
 
         try:
-            threading.Thread(target=ask, name="coordsvc-resolver", daemon=True).start()
+            start_thread(ask, "coordsvc-resolver")
         except RuntimeError as error:
             raise OSError(f"{host} cannot be looked up: {error}") from error
         self._under_way[host] += 1

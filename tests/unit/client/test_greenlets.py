@@ -1,25 +1,46 @@
-"""The blocking client in a process whose threads gevent has made greenlets."""
+"""The blocking client in a process whose threads gevent or eventlet has made greenlets."""
 
 import subprocess
 import sys
 
+import pytest
+
 from coordsvc_client.wire import codes, ops
 
-PATCHED = """
+GEVENT = """
+import gevent
 from gevent import monkey
 monkey.patch_all()
-
-import asyncio, os, sys, time
-from coordsvc_client import sync
+"""
+EVENTLET = """
+import eventlet
+eventlet.monkey_patch()
+"""
+COMMON = """
+import asyncio, contextlib, os, signal, sys, threading, time
+from coordsvc_client import Closed, sync
 from coordsvc_client.loopthread import LoopThread
 """
+either = pytest.mark.parametrize("patch", [GEVENT, EVENTLET], ids=["gevent", "eventlet"])
 
 
-def run(program, *arguments):
-    command = [sys.executable, "-c", PATCHED + program, *arguments]
+def run(program, *arguments, patch=GEVENT):
+    command = [sys.executable, "-c", patch + COMMON + program, *arguments]
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
+
+
+@pytest.fixture
+def endpoint(server):
+    """That of a server which has no nodes and grants every lock, by the name of its host."""
+    server.answers |= {
+        ops.STAT: (codes.NO_NODE, None),
+        ops.ACQUIRE: (codes.OK, [ops.HELD, 9, 9, 0]),
+        ops.RELEASE: (codes.OK, True),
+        ops.WATCH: (codes.OK, 7),
+    }
+    return server.endpoint.replace("127.0.0.1", "localhost")
 
 
 def test_two_clients_work_side_by_side_and_beside_a_loop_of_the_programs_own(server):
@@ -57,3 +78,97 @@ os.wait()
 thread.stop()
 """
     assert run(program) == ""
+
+
+@either
+def test_a_signal_in_the_midst_of_the_loop_ends_the_program_and_the_client(endpoint, patch):
+    """The client may have lost what it had half read."""
+    program = """
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
+client = sync.connect(sys.argv[1])
+events = client.watch("/")
+client.lock("/l", on_lost=lambda: print("lost")).__enter__()
+try:
+    client.aio.loop.call_soon_threadsafe(signal.raise_signal, signal.SIGTERM)
+    time.sleep(10)
+except SystemExit as error:
+    print(error.code)
+try:
+    next(events)
+except Closed:
+    print("closed")
+client.close()
+"""
+    assert sorted(run(program, endpoint, patch=patch).split()) == ["7", "closed", "lost"]
+
+
+def test_a_task_that_is_lost_to_such_a_signal_keeps_nobody_waiting():
+    program = """
+async def lost():
+    while True:
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Future()
+
+thread = LoopThread()
+thread.post(lost())
+with contextlib.suppress(KeyboardInterrupt):
+    thread.loop.call_soon_threadsafe(signal.default_int_handler, 2, None)
+    time.sleep(10)
+thread.stop()
+"""
+    run(program)
+
+
+def test_one_that_comes_while_the_loop_winds_up_ends_the_program_too():
+    program = """
+async def last():
+    sys.exit(7)
+
+thread = LoopThread()
+thread.last = last
+try:
+    thread.stop()
+    time.sleep(10)
+except SystemExit as error:
+    print(error.code)
+"""
+    assert run(program) == "7\n"
+
+
+@either
+def test_clients_look_up_a_name_at_the_same_time(endpoint, patch):
+    program = """
+def work():
+    with sync.connect(sys.argv[1]) as client:
+        print(client.exists("/"))
+
+threads = [threading.Thread(target=work, daemon=True) for _ in range(4)]
+for thread in threads:
+    thread.start()
+while any(thread.is_alive() for thread in threads):
+    assert asyncio._get_running_loop() is None
+    time.sleep(0)
+"""
+    assert run(program, endpoint, patch=patch) == "None\n" * 4
+
+
+def test_calls_go_on_while_a_task_of_the_programs_own_waits_as_a_greenlet_does(endpoint):
+    program = """
+async def own():
+    task = asyncio.current_task()
+    print(gevent.spawn(client.exists, "/").get(timeout=10), client.exists("/"))
+    assert asyncio.current_task() is task
+
+with sync.connect(sys.argv[1]) as client:
+    asyncio.run(own())
+"""
+    assert run(program, endpoint) == "None None\n"
+
+
+def test_a_wrapper_around_get_ident_makes_no_greenlets():
+    program = """
+from coordsvc_client.greenlets import are_threads_greenlets
+threading.get_ident = lambda real=threading.get_ident: real()
+assert not are_threads_greenlets()
+"""
+    run(program, patch="")
