@@ -7,36 +7,17 @@ nothing is lost but memory.
 
 from __future__ import annotations
 
-import asyncio
 import sys
-from typing import Final
 
 from aiohttp import web
-from aiohttp.typedefs import Handler
 
 from coordsvc.server.collector import untangle
 
-DELIVER_S: Final = 75.0
-"""Who has not taken its answer by then is cut off, or it would keep that for good too."""
 
-
-@web.middleware
-async def deliver(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Send the answer, so as to get hold of the error if that fails; the outermost middleware."""
-    response = await handler(request)
-    if request.match_info.http_exception is not None:  # a route made for this 404 holds itself
+def untangle_route(request: web.Request) -> None:
+    """Let go of a route that was made for this one 404: it holds itself."""
+    if request.match_info.http_exception is not None:
         vars(request.match_info.route).pop("_handler", None)
-    transport = request.transport  # aiohttp forgets one that it closes
-    try:
-        async with asyncio.timeout(DELIVER_S):
-            await response.prepare(request)
-            await response.write_eof()
-    except TimeoutError:
-        if transport is not None:
-            transport.abort()
-    except ConnectionError as error:  # aiohttp tries once more, and so learns of it too
-        untangle(error)
-    return response
 
 
 class TidyHandler(web.RequestHandler):

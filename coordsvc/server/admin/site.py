@@ -14,7 +14,7 @@ from coordsvc.server.admin.changes import Changes
 from coordsvc.server.admin.cluster import Cluster
 from coordsvc.server.admin.commands import Commands
 from coordsvc.server.admin.console import Console
-from coordsvc.server.admin.cycles import deliver
+from coordsvc.server.admin.delivery import Delivery
 from coordsvc.server.admin.door import Door, Tls
 from coordsvc.server.admin.health import Health
 from coordsvc.server.admin.locks import Locks
@@ -64,6 +64,7 @@ class AdminSite:
             Console(),
         )
         self._door = Door()
+        self._delivery = Delivery()
         self.app: Final = self._app_of(rooms)
 
     async def listen(self, host: str, port: int) -> None:
@@ -98,7 +99,7 @@ class AdminSite:
     def _app_of(self, rooms: Iterable[Room]) -> web.Application:
         private = [] if self._tls is None else [in_private]
         app = web.Application(
-            middlewares=[deliver, answer_problems, *private, self._door.attend],
+            middlewares=[self._delivery.deliver, answer_problems, *private, self._door.attend],
             client_max_size=BODY_BYTES_MAX,
         )
         app.on_response_prepare.append(self._sign)

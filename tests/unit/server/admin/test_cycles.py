@@ -8,12 +8,10 @@ import pytest
 import uvloop
 from aiohttp import web
 
-from coordsvc.server.admin import cycles
-from coordsvc.server.admin.cycles import deliver
+from coordsvc.server.admin.delivery import Delivery
 from coordsvc.server.admin.door import Door
 from coordsvc.server.admin.problems import answer_problems
 from tests.garbage import left_in_cycles
-from tests.unit.server.test_flights import until
 
 
 def asking(page, *headers, body=""):
@@ -53,7 +51,7 @@ async def continue_in_vain(request):
 def test_nothing_is_left_and_nothing_logged(case, caplog):
     async def hang_up():
         door = Door()
-        app = web.Application(middlewares=[deliver, answer_problems, door.attend])
+        app = web.Application(middlewares=[Delivery().deliver, answer_problems, door.attend])
         app.router.add_post("/{length:long|short}", page)
         app.router.add_post("/gone", page, expect_handler=continue_in_vain)
         await door.open(app, "127.0.0.1", 0)
@@ -69,32 +67,6 @@ def test_nothing_is_left_and_nothing_logged(case, caplog):
         return left
 
     assert not {"TidyHandler", "SystemRoute", "frame"} & uvloop.run(hang_up())
-    assert not [each for each in caplog.records if each.levelno >= logging.WARNING]
-
-
-@pytest.mark.parametrize("is_asked_to_leave", [False, True])
-def test_who_does_not_take_its_answer_is_cut_off(is_asked_to_leave, caplog, monkeypatch):
-    monkeypatch.setattr(cycles, "DELIVER_S", 0.2)
-
-    async def stay():
-        door = Door()
-        app = web.Application(middlewares=[deliver, door.attend])
-        app.router.add_post("/long", page)
-        await door.open(app, "127.0.0.1", 0)
-        server = door._runners[0].server
-        with left_in_cycles() as left:
-            reader, writer = await asyncio.open_connection(*door.addresses[0])
-            writer.write(asking("/long"))
-            await reader.readline()
-            if is_asked_to_leave:
-                server.connections[0].force_close()
-            await until(lambda: not server.connections)
-            writer.transport.abort()
-            door._see_out(set())
-            await door.close()
-        return left
-
-    assert not {"TidyHandler", "frame"} & uvloop.run(stay())
     assert not [each for each in caplog.records if each.levelno >= logging.WARNING]
 
 
