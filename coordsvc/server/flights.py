@@ -62,8 +62,7 @@ class Flights(asyncio.BufferedProtocol):
         except ssl.SSLWantReadError:
             self._transport.resume_reading()
         except OSError as error:
-            self._agreed.set_exception(error)
-            return
+            self._agreed.set_exception(error)  # the caller is told why, by an alert
         else:
             self._agreed.set_result(None)
         self._transport.write(outgoing.read())

@@ -293,3 +293,20 @@ def test_a_node_needs_no_collector_to_free_it(contexts, ends):
         uvloop.run(story())
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_who_is_not_let_in_is_told_why(run, pairs, contexts, version):
+    async def story():
+        unknown = ssl.create_default_context(cafile=pairs[0].certificate)
+        async with Call((contexts[0], unknown), version) as call:
+            securing = call.secure()
+            call.socket.sendall(call.flight())
+            call.socket.sendall(await call.next_flight())
+            with pytest.raises(ssl.SSLError):
+                await asyncio.wait_for(securing, 5)
+            call.incoming.write(await call.loop.sock_recv(call.socket, 65_536))
+            with pytest.raises(ssl.SSLError, match="ALERT"):
+                call.tls.read()
+
+    run(story())
