@@ -43,8 +43,6 @@ class Delivery:
             text = "others have yet to take their long answers; try again, or with a lower limit"
             response = response_of(problem_of(codes.OVERLOADED, text))
             return await _send(request, response)
-        if request.transport is not None and not request.transport.is_closing():
-            request.transport.set_write_buffer_limits(0)  # its last bytes keep all of it
         self._long_bytes += size
         try:
             return await _send(request, response)
@@ -58,11 +56,15 @@ def _bytes_kept(response: web.StreamResponse) -> int:
 
 
 async def _send(request: web.Request, response: web.StreamResponse) -> web.StreamResponse:
+    """Return when its last byte has left: that keeps all of it, and over TLS no close awaits it."""
     transport = request.transport  # aiohttp forgets one that it closes
     try:
         async with asyncio.timeout(DELIVER_S):
             await response.prepare(request)
             await response.write_eof()
+            if transport is not None and not transport.is_closing():
+                transport.set_write_buffer_limits(0)
+                await request.writer.drain()
     except TimeoutError:
         if transport is not None:
             transport.abort()

@@ -6,6 +6,7 @@ import asyncio
 import gc
 import socket
 import ssl
+import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from unittest.mock import AsyncMock
@@ -16,6 +17,7 @@ import uvloop
 from aiohttp import web
 
 from coordsvc.server.admin import door as doors
+from coordsvc.server.admin.delivery import Delivery
 from coordsvc.server.admin.door import CONNECTIONS_MAX, Door, _hand_over
 from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.tls import http_contexts
@@ -330,3 +332,33 @@ def test_who_is_sent_away_while_it_is_handed_over_keeps_no_place(turns, caplog):
     assert uvloop.run(send_away()) == []
     gc.collect()  # a task that has failed says so then
     assert not caplog.records
+
+
+async def test_the_end_of_a_last_answer_waits_for_a_slow_reader(tmp_path, monkeypatch):
+    async def stream(request):
+        own = request.transport.get_extra_info("socket")
+        own.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)
+        response = web.StreamResponse()
+        await response.prepare(request)
+        await response.write(b"!" * 50_000)
+        return response
+
+    def read_late(address):
+        with socket.socket() as own:
+            own.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4_096)
+            own.connect(address)
+            with made.dials.wrap_socket(own, server_hostname=address[0]) as over:
+                over.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                time.sleep(0.2)
+                return b"".join(iter(over.recv, b""))
+
+    monkeypatch.setattr(doors, "SHUTDOWN_S", 0.05)
+    ca = authority(tmp_path)
+    pair = signed(tmp_path, ca, "node", "/CN=node")
+    made = http_contexts(certificate=pair.certificate, key=pair.key, authorities=(ca.certificate,))
+    door, app = Door(), web.Application(middlewares=[Delivery().deliver])
+    app.router.add_get("/", stream)
+    await door.open(app, "127.0.0.1", 0, lambda: made.accepts)
+    answer = await asyncio.to_thread(read_late, door.addresses[0])
+    await door.close()
+    assert answer.count(b"!") == 50_000
