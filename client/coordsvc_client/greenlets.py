@@ -46,6 +46,13 @@ def raise_in_main(error: BaseException) -> None:
         hub.schedule_call_global(0, hub.greenlet.parent.throw, error)
 
 
+def end_run(loop: asyncio.AbstractEventLoop) -> None:
+    """Do the `finally` of `run_forever`, which a signal's exception can pass by in Python 3.14."""
+    clean_up = getattr(loop, "_run_forever_cleanup", None)
+    if clean_up is not None and loop.is_running():
+        clean_up()
+
+
 def _swap_task(loop: asyncio.AbstractEventLoop, task: object) -> object:
     """From Python 3.14 on the current task is the thread's, as the running loop always was."""
     swap = getattr(asyncio.tasks, "_swap_current_task", None)
@@ -63,16 +70,24 @@ def new_loop() -> asyncio.AbstractEventLoop:
 
         theirs: asyncio.AbstractEventLoop | None = None
         their_task: object = None
+        is_torn = False
+        """An exception has come through: gevent's selector may fail from then on."""
 
         def select(  # type: ignore[explicit-any]  # the standard library's, within SelectorKey
             self, timeout: float | None = None
         ) -> list[tuple[selectors.SelectorKey, int]]:
+            if self.is_torn:
+                return []  # the loop only winds up, for which it needs no socket
             _swap_task(loop, self.their_task)
             asyncio._set_running_loop(self.theirs)  # noqa: SLF001 - exported for authors of loops
             try:
                 ready = super().select(timeout)
                 if os.getpid() != process:
                     threading.Event().wait()  # for ever: to wind up would end the parent's session
+            except BaseException:
+                self.is_torn = True
+                raise
+            else:
                 return ready
             finally:
                 self.theirs = asyncio._get_running_loop()  # noqa: SLF001

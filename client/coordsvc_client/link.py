@@ -128,18 +128,22 @@ class Link(Owner):
         """Take bytes of a connection."""
         if connection is not self.connection:
             return
-        now, conversation = self.clock(), self.conversation
-        self._woken = 0
-        if self._flush_due:
-            conversation.receive_data(data, now)
-            return
-        requests = conversation.requests
+        conversation = self.conversation
+        requests, was_due = conversation.requests, self._flush_due
         had_asked = requests.in_flight > 0
-        self._flush_due = True  # so that those who are called back need not ask for it
         try:
+            now = self.clock()
+            self._woken = 0
+            self._flush_due = True  # so that those who are called back need not ask for it
             conversation.receive_data(data, now)
+        except BaseException:  # as of a signal's handler: nobody knows what was delivered
+            conversation.watches.cut()
+            connection.drop()
+            raise
         finally:
-            self._flush_due = False
+            self._flush_due = was_due
+        if was_due:
+            return
         if self._woken and not requests.unsent:
             self.poke()  # after those who were awaiting what has come
         elif had_asked or requests.open or not conversation.calm_ms or now >= self._timer_at:

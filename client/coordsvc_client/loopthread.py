@@ -12,12 +12,12 @@ from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 from coordsvc_client.errors import Closed
-from coordsvc_client.greenlets import are_threads_greenlets, new_loop, raise_in_main
+from coordsvc_client.greenlets import are_threads_greenlets, end_run, new_loop, raise_in_main
 from coordsvc_client.precedence import TURNS_MAX
 
 T = TypeVar("T")
 TORN_S: Final = 1.0
-"""So long a loop may take to wind up in whose midst an exit was raised: a task may be lost."""
+"""So long a loop may take to wind up in whose midst something was raised: a task may be lost."""
 
 
 class _GivenUp(SystemExit):
@@ -64,16 +64,17 @@ class _Outcome(Generic[T]):
             self._among.remove(self)
         except KeyError:
             return
-        self._coroutine.close()
+        with contextlib.suppress(RuntimeError):  # one that has begun may want the closed loop
+            self._coroutine.close()
         self._error = Closed("the client has been closed")
         self._ended.release()
 
     def _end(self, task: asyncio.Task[T]) -> None:
-        self._among.discard(self)
         self._task = None  # to be freed here: that runs code which would swallow an interruption
         self._error = Closed("the client has been closed") if task.cancelled() else task.exception()
         if self._error is None:
             self._results.append(task.result())
+        self._among.discard(self)  # last: if this is cut short, it is refused
         self._ended.release()
 
     def wait(self) -> None:
@@ -99,6 +100,8 @@ class LoopThread:
     def __init__(self) -> None:
         self.loop: asyncio.AbstractEventLoop = new_loop()
         self._is_greenlet = are_threads_greenlets()
+        if self._is_greenlet:
+            self.loop.set_exception_handler(self._see_error)
         self._process = os.getpid()
         self._open: set[_Open] = set()
         self._stopped = self._is_winding_up = False
@@ -121,9 +124,11 @@ class LoopThread:
             raise_in_main(error)
         finally:
             self._stopped = True  # also if the loop has failed
-            self.loop.close()
-            for outcome in self._open.copy():  # who comes later sees `_stopped`
-                outcome.refuse()
+            try:
+                self.loop.close()
+            finally:  # a selector that is torn may not even close
+                for outcome in self._open.copy():  # who comes later sees `_stopped`
+                    outcome.refuse()
 
     async def _wind_up(self) -> None:
         try:
@@ -141,16 +146,31 @@ class LoopThread:
         """Run the loop; False if a callback wanted to exit, which would end just this thread."""
         try:
             self.loop.run_forever()
-        except (SystemExit, KeyboardInterrupt) as error:
+        except BaseException as error:
+            is_exit = isinstance(error, SystemExit | KeyboardInterrupt)
             text = "a callback of the blocking client cannot end the program: tell the main thread"
             if self._is_greenlet:  # it may be a signal's, and to go on would miss what is half read
-                text = "an exit was raised in the midst of the blocking client, which is closed"
-                self._stopped = True
-                self.loop.call_later(TORN_S, _give_up)
-                raise_in_main(error)
+                text = "an exception was raised in the midst of the blocking client: it is closed"
+                end_run(self.loop)
+                self._tear()
+                if is_exit:
+                    raise_in_main(error)
+            elif not is_exit:
+                raise
             self.loop.call_exception_handler({"message": text, "exception": error})
             return self._stopped
         return True
+
+    def _see_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
+        """Close if a step of the loop was cut short: a timer or a task may be lost with it."""
+        if "handle" in context or "protocol" in context:  # not so of a listener's own error
+            self._tear()
+            self._leave()
+        loop.default_exception_handler(context)
+
+    def _tear(self) -> None:
+        self._stopped = True
+        self.loop.call_later(TORN_S, _give_up)
 
     @property
     def is_gone(self) -> bool:

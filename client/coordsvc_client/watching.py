@@ -155,6 +155,11 @@ class WatchTable:
             watch.disconnect(self.shown)
         self._by_id.clear()
 
+    def cut(self) -> None:
+        """Have every watch tell of a cut on the next connection: events may have been lost."""
+        for watch in self._all:
+            watch.cut()
+
     def add(self, watch: Watch) -> None:
         """Keep this watch up, on whatever connection there is, until `remove`."""
         self._all[watch] = None

@@ -1,10 +1,12 @@
 """The blocking client in a process whose threads gevent or eventlet has made greenlets."""
 
+import asyncio
 import subprocess
 import sys
 
 import pytest
 
+from coordsvc_client.greenlets import end_run
 from coordsvc_client.wire import codes, ops
 
 GEVENT = """
@@ -100,6 +102,37 @@ except Closed:
 client.close()
 """
     assert sorted(run(program, endpoint, patch=patch).split()) == ["7", "closed", "lost"]
+
+
+@either
+@pytest.mark.parametrize("where", ["callback", "selector"])
+def test_any_other_exception_there_closes_it_and_tells_the_holder(endpoint, patch, where):
+    """A selector of gevent's in which something was raised can fail for good."""
+    program = """
+import selectors
+client = sync.connect(sys.argv[1])
+events = client.watch("/")
+client.lock("/l", on_lost=lambda: print("lost")).__enter__()
+if sys.argv[2] == "selector":
+    selectors.DefaultSelector.select = lambda *_: 1 / 0
+else:
+    client.aio.loop.call_soon_threadsafe(lambda: 1 / 0)
+try:
+    next(events)
+except Closed:
+    print("closed")
+client.close()
+"""
+    assert sorted(run(program, endpoint, where, patch=patch).split()) == ["closed", "lost"]
+
+
+@pytest.mark.skipif(sys.version_info < (3, 13), reason="no Python before 3.13 has that method")
+def test_a_run_whose_end_was_passed_by_is_in_nobodys_way():
+    loop = asyncio.new_event_loop()
+    loop._run_forever_setup()
+    end_run(loop)
+    loop.close()
+    assert asyncio.run(asyncio.sleep(0, "runs")) == "runs"
 
 
 def test_a_task_that_is_lost_to_such_a_signal_keeps_nobody_waiting():

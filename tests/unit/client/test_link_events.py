@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from coordsvc_client import inbox
 from coordsvc_client.requests import ignore
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
@@ -77,3 +78,16 @@ async def test_an_event_after_the_machine_has_slept_brings_the_next_ping_forward
         pipe.protocol.data_received(encode_frame([event]))
         await asyncio.sleep(SOON_S)
         assert [request[0] for request in cluster.requests] == [ops.PING]
+
+
+@pytest.mark.skipif(not inbox.__file__.endswith(".py"), reason="compiled code is not patched")
+@virtual
+async def test_an_exception_in_the_midst_of_an_event_is_told_as_a_cut(monkeypatch):
+    cluster, heard = FakeCluster(), []
+    async with watching(cluster, heard.append) as (c, _, event):
+        with monkeypatch.context() as patch:
+            patch.setattr(inbox, "event_of", lambda *_: 1 / 0)
+            with pytest.raises(ZeroDivisionError):
+                c.link.connection.data_received(encode_frame([event]))
+        await asyncio.sleep(1)
+        assert [each.kind for each in heard] == ["resync"]
