@@ -12,9 +12,26 @@ import os
 import signal
 import warnings
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Final, NoReturn
 
 _IGNORED_BY_PYTHON: Final = (signal.SIGPIPE, signal.SIGXFSZ)
+_SET_BY_PYTHON: Final = "LC_CTYPE"
+"""Where there is no locale, as under cron (PEP 538). It changes what `grep` takes for text."""
+
+
+def given_environment() -> dict[str, str]:
+    """Return the variables for a command: ours, less what Python added, where that can be told."""
+    environment = dict(os.environ)
+    try:
+        given = os.fsdecode(Path("/proc/self/environ").read_bytes()).split("\0")
+    except OSError:
+        return environment
+    environment.pop(_SET_BY_PYTHON, None)
+    for name, _, value in (each.partition("=") for each in given):
+        if name == _SET_BY_PYTHON:
+            environment.setdefault(name, value)
+    return environment
 
 
 class CannotRunError(Exception):
@@ -89,6 +106,7 @@ def _become(
     try:
         os.setpgid(0, 0)
         first()
+        signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # drops one that `first` has earned
         for number in signal.valid_signals():
             if number in _IGNORED_BY_PYTHON or callable(signal.getsignal(number)):
                 signal.signal(number, signal.SIG_DFL)

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Final
 
-from coordsvc.cli.child import CannotRunError, Child
+from coordsvc.cli.child import CannotRunError, Child, given_environment
 from coordsvc.cli.descendants import with_descendants
 from coordsvc.cli.streams import tell
 from coordsvc_client.blocking import Connection
@@ -78,7 +78,7 @@ class GuardedChild:
         self._to_heir: int | None = None
         self._groups: set[int] = set()  # of the child and of what it has started
         self._command = command
-        self._environment = {**os.environ, **environment}
+        self._environment = {**given_environment(), **environment}
 
     def run(self) -> int:
         """Run the child; return its exit code as a shell gives it, when it has ended.

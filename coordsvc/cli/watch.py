@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -12,7 +11,7 @@ import click
 
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.cli import answers, output
-from coordsvc.cli.child import CannotRunError
+from coordsvc.cli.child import CannotRunError, given_environment
 from coordsvc.cli.nodepath import path_of_node
 from coordsvc.cli.shared import Failure, failures, parameters, shared
 from coordsvc.cli.streams import tell
@@ -86,7 +85,7 @@ def _run(command: tuple[str, ...], change: Change) -> None:
 
     """
     environment = {
-        **os.environ,
+        **given_environment(),
         "COORDSVC_EVENT": answers.EVENTS.get(change.kind, str(change.kind)),
         "COORDSVC_PATH": change.path,
         "COORDSVC_REVISION": str(change.revision),

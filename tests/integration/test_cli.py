@@ -176,6 +176,18 @@ def test_a_command_runs_under_a_lock_and_gives_its_exit_code(ctl):
     ctl("set", "/fenced", "late", "--fence", f"/locks/job={token}", code=7)
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells what a process was given")
+@pytest.mark.parametrize("given", [None, "C", "C.UTF-8"])
+def test_a_command_has_the_locale_that_coordctl_was_given(ctl, given, monkeypatch):
+    ctl("put", "/locale", "old")
+    ctl("put", "/locale", "new")
+    revision = json.loads(ctl("stat", "/locale", "-o", "json"))["created_revision"]
+    plain = {k: v for k, v in ctl.environment.items() if not k.startswith(("LC_", "LANG"))}
+    monkeypatch.setattr(ctl, "environment", plain | ({"LC_CTYPE": given} if given else {}))
+    for how in (("lock", "locale"), ("watch", "/locale", "-1", "--since", revision)):
+        assert ctl(*how, "--", "sh", "-c", "echo ${LC_CTYPE-None}").splitlines()[-1] == str(given)
+
+
 def test_a_lock_that_is_taken_is_waited_for_or_not(ctl):
     holder = ctl.start("lock", "taken", "--", "sleep", "30")
     try:

@@ -1,5 +1,6 @@
 """A command starts as under a shell, whatever this process has done with its signals."""
 
+import contextlib
 import os
 import signal
 import time
@@ -42,3 +43,13 @@ def test_a_signal_at_its_very_beginning_is_not_for_our_handlers():
         assert code_of("true", first=lambda: signal.raise_signal(signal.SIGTERM)) == -signal.SIGTERM
     finally:
         signal.signal(signal.SIGTERM, before)
+
+
+def test_a_broken_pipe_before_its_beginning_does_not_end_it():
+    def tell_nobody():
+        reading, writing = os.pipe()
+        os.close(reading)
+        with contextlib.suppress(BrokenPipeError):
+            os.write(writing, b"anybody?")
+
+    assert code_of("true", first=tell_nobody) == 0
