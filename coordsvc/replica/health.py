@@ -83,6 +83,8 @@ class Health:
         """Whether this state is known to be wrong."""
         self.halted = False
         """Whether nothing may be applied: the state is wrong, or has made way for a snapshot's."""
+        self.heirs_tried: dict[NodeId, int] = {}
+        """How often leadership was handed to whom, since this member was halted."""
         self.refusal = ""
         """Why the state is not read and no client is taken in; always something while halted."""
         self.linked: set[NodeId] = set()
@@ -274,6 +276,7 @@ class Health:
             self._log.warning("the state of this replica is rebuilt", index=index)
         self.differs = self.halted = False
         self.refusal = ""
+        self.heirs_tried.clear()
         self.checkpoints.clear()
         self.comparing.forget()
 

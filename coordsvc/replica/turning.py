@@ -229,8 +229,13 @@ class Turning:
     def hand_over(self, now: Millis, to: NodeId | None = None) -> bool:
         """Hand leadership to `to`, or to whoever is furthest; False if nobody can take it."""
         heard_after = now - self.settings.raft.election_ms
-        heir = heir_of(self.raft, self.health.linked, heard_after=heard_after, to=to)
-        return heir is not None and self.raft.transfer_to(heir, now)
+        health, tried = self.health, self.health.heirs_tried
+        heir = heir_of(self.raft, health.linked, heard_after=heard_after, to=to, tried=tried)
+        if heir is None or not self.raft.transfer_to(heir, now):
+            return False
+        if health.halted:
+            tried[heir] = tried.get(heir, 0) + 1
+        return True
 
     def _follow_leadership(self, now: Millis) -> None:
         """Find out about a new leader, before anything is passed on to it.

@@ -206,6 +206,21 @@ def test_a_leader_that_differs_hands_over_and_is_rebuilt(cluster):
     assert not client.closed
 
 
+def test_two_that_differ_do_not_keep_leadership_between_them(make_cluster):
+    cluster = make_cluster("abcde")
+    cluster[cluster.leader].hand_over(cluster.now, "e")
+    cluster.advance(500)
+    assert cluster.leader == "e"
+    silent = cluster.client("a", timeout_ms=5_000)
+    corrupt(cluster, "d")
+    corrupt(cluster, "e")
+    cluster.advance(15_000)
+    assert not differing(cluster)
+    assert len(digests_of(cluster)) == 1
+    assert silent.closed
+    assert not cluster["e"].health.heirs_tried
+
+
 def test_sessions_end_also_if_the_leader_knows_them_by_the_snapshot_that_rebuilt_it(cluster):
     old, victim, other = cluster.leader, *cluster.followers
     corrupt(cluster, victim)
