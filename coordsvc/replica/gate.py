@@ -43,6 +43,11 @@ class Greeting:
     """For how long a leader's lease may count on it."""
 
     @property
+    def is_empty(self) -> bool:
+        """Whether it has no entry at all. An older program tells no term, but its membership."""
+        return bool(self.info.identity) and not (self.knowledge.index or self.knowledge.last_term)
+
+    @property
     def waits_to_be_added(self) -> bool:
         """Whether it knows no members at all: one of the first would name itself as unmet."""
         return bool(self.info.identity) and not (self.knowledge.index or self.unmet)

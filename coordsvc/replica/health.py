@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from coordsvc.base.ids import Index, Millis, NodeId
+from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import RaftNode
@@ -109,6 +109,8 @@ class Health:
         self._awaited: Index = 0
         self._awaited_until: Millis = 0
         self._slow_log = SlowLog(0)
+        self._came_empty: dict[NodeId, Term] = {}
+        """Who greeted without any entry, and in which term of ours."""
 
     def receive(
         self, peer: NodeId, message: messages.HealthMessage, now: Millis, effects: Effects
@@ -141,10 +143,12 @@ class Health:
             tell("disk alarm" if full else "disk alarm over", free_bytes=free_bytes)
             self._to_all(messages.DiskAlarm(full), effects)
 
-    def link_made(self, peer: NodeId, effects: Effects) -> None:
+    def link_made(self, peer: NodeId, effects: Effects, *, is_empty: bool = False) -> None:
         """A connection stands: what the peer said on an older one is said again if it holds."""
         self.link_lost(peer)
         self.linked.add(peer)
+        if is_empty:
+            self._came_empty[peer] = self._raft.term
         effects.send.append((peer, self.upgrade.ours))
         self.comparing.link_made(peer, effects)
         if self.room.alarm:
@@ -156,6 +160,7 @@ class Health:
         self.upgrade.link_lost(peer)
         self._snapshots.link_lost(peer)
         self.linked.discard(peer)
+        self._came_empty.pop(peer, None)
 
     # Comparing.
 
@@ -196,8 +201,22 @@ class Health:
     def _is_in_the_way(self, now: Millis) -> bool:
         if self.room.refusal:  # a disk that is full can be read, but can note no vote
             return False
-        waiting = self._snapshots.waiting_for_our_disk()
+        waiting = self._snapshots.waiting_for_our_disk() - self._without_a_vote()
         return keeps_quorum_waiting(self._raft, self.linked, waiting, now)
+
+    def _without_a_vote(self) -> set[NodeId]:
+        """Return who is known to be empty, if such a one elects nobody (`raft/follower.py`).
+
+        One that greeted in an earlier term may have been filled by another leader since.
+        """
+        raft = self._raft
+        if len(raft.membership.voters) % 2 == 0:
+            return set()
+        return {
+            peer
+            for peer, view in raft.peers().items()
+            if not view.match and self._came_empty.get(peer) == raft.term
+        }
 
     def _answer(self, peer: NodeId, index: Index, effects: Effects) -> None:
         """Tell the digest that was asked for, once the state is so far. A wrong one has no say."""

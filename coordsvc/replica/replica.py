@@ -160,7 +160,8 @@ class Replica(Turning):
         if greeting is not None:
             self.raft.told_sticky(peer, greeting.sticky_ms)
         self.snapshots.stop_sending(peer, now)  # what was on its way on an older link is lost
-        self.health.link_made(peer, self._effects)
+        is_empty = greeting is not None and greeting.is_empty
+        self.health.link_made(peer, self._effects, is_empty=is_empty)
         self.raft.link_made(peer, now)
         if self.leading:
             self._due.tell_time()

@@ -154,6 +154,28 @@ def test_it_gives_way_also_if_that_snapshot_is_still_to_be_taken(make_cluster):
     assert cluster.leader == first
 
 
+@pytest.mark.parametrize(
+    ("names", "is_empty", "stays"),
+    [("abc", True, True), ("abc", False, False), ("abcd", True, False)],
+)
+def test_it_stays_if_who_awaits_the_snapshot_has_no_vote(make_cluster, names, is_empty, stays):
+    cluster = make_cluster(names, entries=30, known=True, start=not is_empty)
+    late = names[-1] if is_empty else cluster.followers[0]
+    cluster.stop(late)
+    cluster.elect()
+    old, other = cluster.leader, cluster.followers[0]
+    writer = lag_behind(cluster, late)
+    hang(cluster, old)
+    writer.put("/a")
+    cluster.start(late)
+    cluster.advance(STUCK_MS + SLOW_MS + 3_000)
+    assert (cluster[other].raft.leader == old) == stays
+    reader = FakeClient(cluster[other])
+    reader.read("anything", now=cluster.now)
+    cluster.settle()
+    assert reader.of("served")
+
+
 def test_of_five_one_that_has_stopped_at_the_commit_is_not_counted_on(make_cluster):
     cluster = make_cluster("abcde", entries=30)
     old, behind, hung, *sound = cluster.leader, *cluster.followers
