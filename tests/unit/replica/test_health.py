@@ -211,6 +211,7 @@ def test_two_that_differ_do_not_keep_leadership_between_them(make_cluster):
     cluster[cluster.leader].hand_over(cluster.now, "e")
     cluster.advance(500)
     assert cluster.leader == "e"
+    assert not any(cluster[name].health.heirs_tried for name in "abcde")  # the sound do not count
     silent = cluster.client("a", timeout_ms=5_000)
     corrupt(cluster, "d")
     corrupt(cluster, "e")

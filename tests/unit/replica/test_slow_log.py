@@ -176,6 +176,29 @@ def test_it_stays_if_who_awaits_the_snapshot_has_no_vote(make_cluster, names, is
     assert reader.of("served")
 
 
+@pytest.mark.parametrize("filled_by", ["this leader", "the one before"])
+def test_one_that_came_empty_has_a_vote_once_it_was_filled(make_cluster, filled_by):
+    cluster = make_cluster(entries=30, known=True, start=False)
+    cluster.stop("c")
+    cluster.elect()
+    old, other = cluster.leader, cluster.followers[0]
+    cluster.start("c")
+    cluster.advance(500)
+    if filled_by == "the one before":
+        old, other = other, old
+    cluster.hold(old, "c")
+    if filled_by == "the one before":
+        assert cluster[other].hand_over(cluster.now, old)
+    cluster.advance(UP_MS)
+    writer = lag_behind(cluster, "c")
+    hang(cluster, old)
+    writer.put("/a")
+    cluster.queues.pop((old, "c"))  # lost, though the link stands
+    cluster.release(old, "c")
+    cluster.advance(STUCK_MS + SLOW_MS + 3_000)
+    assert cluster.leader == other
+
+
 def test_of_five_one_that_has_stopped_at_the_commit_is_not_counted_on(make_cluster):
     cluster = make_cluster("abcde", entries=30)
     old, behind, hung, *sound = cluster.leader, *cluster.followers
