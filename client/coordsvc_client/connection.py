@@ -109,5 +109,5 @@ class Connection(asyncio.Protocol):
 
     def drop(self) -> None:
         """Close at once; what is unsent is dropped."""
-        if self.transport is not None:
+        if self.transport is not None and not self.gone:  # asyncio may raise then
             self.transport.abort()

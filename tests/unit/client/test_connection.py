@@ -1,5 +1,7 @@
 """One connection, and what it hands over to its owner."""
 
+import asyncio
+import socket
 from unittest.mock import Mock, call
 
 import pytest
@@ -59,3 +61,26 @@ def test_one_that_has_ended_is_not_greeted(connection):
     connection.connection_lost(None)
     connection.greet(Greeting(b"hello", session=0, at=0))
     connection.transport.write.assert_not_called()
+
+
+def test_one_that_has_sent_its_rest_after_the_servers_end_can_be_dropped(owner):
+    """A proxy passes an end on, and reads on. Python's own loop then raises at `abort`."""
+
+    async def run(ours, theirs):
+        loop = asyncio.get_running_loop()
+        made = Connection(owner, parse_address("n1:2181"))
+        transport, _ = await loop.create_connection(lambda: made, sock=ours)
+        transport.write(bytes(4 << 20))
+        theirs.shutdown(socket.SHUT_WR)
+        for _ in range(5):
+            await asyncio.sleep(0)
+        assert transport.is_closing()
+        theirs.setblocking(False)
+        while await loop.sock_recv(theirs, 1 << 20):
+            pass
+        assert made.gone
+        made.drop()
+
+    ours, theirs = socket.socketpair()
+    with ours, theirs, asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+        runner.run(run(ours, theirs))
