@@ -40,6 +40,7 @@ class Connection(asyncio.Protocol):
     __slots__ = (
         "_link",
         "address",
+        "fault",
         "gone",
         "greeting",
         "judged",
@@ -54,6 +55,8 @@ class Connection(asyncio.Protocol):
         self.address = address
         self.transport: asyncio.Transport | None = None
         self.gone: bool = False
+        self.fault: str = ""
+        """Why it has ended, if by an error: TLS 1.3 refuses a certificate only so."""
         self.paused: bool = False
         self.greeting: Greeting | None = None
         """Said already, before this connection is taken into use."""
@@ -92,7 +95,7 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Hand over the end."""
-        del exc
+        self.fault = "" if exc is None else str(exc)
         self.gone = True
         self.judged.set()
         self._link.lost(self)

@@ -82,7 +82,7 @@ class Route:
     def left(self, connection: Connection) -> None:
         """Take note that the connection in use is left, before the conversation hears of it."""
         farewell = self._conversation.farewell
-        reason = farewell.text if farewell else "the connection has ended"
+        reason = farewell.text if farewell else connection.fault or "the connection has ended"
         self.fault = f"{connection.address}: {reason}"
         self._moves.served_by(self._conversation.cluster.node)
         self.quiet.set()  # no answer will come

@@ -48,9 +48,9 @@ async def test_locks_watches_and_large_values_over_tls(place):
         assert len((await client.get("/seen")).data) == 900_000
 
 
-@pytest.mark.parametrize("which", [1, 2], ids=["another authority", "no certificate"])
-async def test_who_is_not_trusted_is_not_served(place, which):
-    with pytest.raises(Unavailable):
+@pytest.mark.parametrize(("which", "why"), [(1, "verify failed"), (2, "certificate required")])
+async def test_who_is_not_trusted_is_not_served(place, which, why):
+    with pytest.raises(Unavailable, match=why):
         async with connect(place[which], timeout=1):
             pass
 
