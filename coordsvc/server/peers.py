@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-import struct
 from collections import Counter
 from typing import Final, cast
 
@@ -20,15 +19,16 @@ from coordsvc.base.errors import RemoteProtocolError
 from coordsvc.base.ids import NodeId
 from coordsvc.base.ports import Logger
 from coordsvc.protocols.peer import codec
-from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity, TurnedAway
+from coordsvc.protocols.peer.conversation import BEAT, PeerConversation, PeerIdentity, TurnedAway
 from coordsvc.replica.messages import Dismissal, PeerMessage
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.addresses import Address
 from coordsvc.server.descriptors import high_copy
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.peer_tls import PeerTls
+from coordsvc.server.pulse import Pulse
 from coordsvc.server.refusals import Refusals
-from coordsvc.server.socket_options import watch_over
+from coordsvc.server.socket_options import round_trip_s, watch_over
 from coordsvc.server.tls import SHUTDOWN_S, taken_from
 from coordsvc_client.resolver import Resolver
 
@@ -42,9 +42,6 @@ STRANGERS_MAX: Final = 64
 """Connections that have yet to say who they are; one more costs the oldest."""
 TURNED_AWAY_PAUSE_S: Final = 2.0
 """Between attempts to reach a member that does not want us."""
-# struct tcp_info of <linux/tcp.h>: eight bytes, then 32-bit numbers, of which tcpi_rtt is the 16th.
-_TCP_INFO_BYTES: Final = 104
-_TCP_INFO_RTT: Final = struct.Struct("=68xI")
 UNSENT_BYTES_MAX: Final = 4 * limits.PEER_FRAME_BYTES_MAX
 """A link with more than this unsent is broken off: the other side does not read."""
 
@@ -259,6 +256,7 @@ class PeerSocket(asyncio.Protocol):
         self.ended_here = False
         """Whether this side was the first to end it."""
         self._agreeing: asyncio.Task[None] | None = None
+        self._pulse = Pulse()
         self._copy: int | None = None
         """Of its descriptor: if this process dies, the election does not wait for its clients."""
 
@@ -319,6 +317,7 @@ class PeerSocket(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Hand messages to the replica."""
         links, conversation = self._links, self._conversation
+        self._pulse.missed = 0
         try:
             messages = conversation.receive_data(data)
         except TurnedAway as refused:
@@ -341,7 +340,7 @@ class PeerSocket(asyncio.Protocol):
                 replica.receive(peer, message, now)
                 if type(message) is Dismissal:
                     self.turned_away = True
-            if not messages:
+            if not messages and conversation.is_midway:
                 replica.raft.part_came(peer, now)
         except Exception as doubt:  # noqa: BLE001 - what is half done must not be built on
             links.driver.fail(doubt)
@@ -393,6 +392,8 @@ class PeerSocket(asyncio.Protocol):
             self._copy = None if sock is None else high_copy(sock.fileno())
             if self._dialled is None:
                 self._transport.write(self._conversation.greeting(peer))
+        if self._conversation.beats:
+            self._pulse.start(lambda: self.write(BEAT), self._fell_silent)
         old = links.links.get(peer)
         links.links[peer] = self
         if old is not None:
@@ -401,6 +402,10 @@ class PeerSocket(asyncio.Protocol):
         links.accepted(peer)
         links.driver.replica.link_made(peer, monotonic_ms(), self._conversation.told)
         links.driver.schedule()
+
+    def _fell_silent(self) -> None:
+        self._links.log.warning("link silent", peer=self._peer)
+        self.abort()
 
     def dismiss_if_unwanted(self) -> None:
         """Close the link if the membership has no place for the other side any more."""
@@ -418,6 +423,7 @@ class PeerSocket(asyncio.Protocol):
         """Tell the replica, unless a newer link has taken this one's place."""
         links = self._links
         self._is_no_stranger()
+        self._pulse.stop()
         if self._copy is not None:
             os.close(self._copy)
             self._copy = None
@@ -444,16 +450,7 @@ class PeerSocket(asyncio.Protocol):
         """Return how long a round trip takes, as the kernel knows; None if it does not tell."""
         if self._transport is None:
             return None
-        sock = self._transport.get_extra_info("socket")
-        option: int | None = getattr(socket, "TCP_INFO", None)  # Linux
-        if sock is None or option is None:
-            return None
-        try:
-            info: bytes = sock.getsockopt(socket.IPPROTO_TCP, option, _TCP_INFO_BYTES)
-        except OSError:
-            return None
-        (micros,) = _TCP_INFO_RTT.unpack_from(info)
-        return float(micros) / 1e6
+        return round_trip_s(self._transport.get_extra_info("socket"))
 
     def abort(self) -> None:
         """Cut it off at once."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import struct
 from contextlib import suppress
 from typing import Final
 
@@ -10,6 +11,9 @@ from coordsvc.base import limits
 
 UNREAD_BYTES: Final = 256 * limits.KIB
 """Linux makes up to twice this of it. It is also the most that a client sends in a round trip."""
+# struct tcp_info of <linux/tcp.h>: eight bytes, then 32-bit numbers, of which tcpi_rtt is the 16th.
+_TCP_INFO_BYTES: Final = 104
+_TCP_INFO_RTT: Final = struct.Struct("=68xI")
 
 
 def watch_over(sock: socket.socket, *, idle_s: int, interval_s: int, probes: int) -> None:
@@ -33,3 +37,16 @@ def bound_unread(sock: socket.socket) -> None:
     """
     with suppress(OSError):  # it is gone, which its transport finds out
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, UNREAD_BYTES)
+
+
+def round_trip_s(sock: socket.socket | None) -> float | None:
+    """Return how long a round trip takes, as the kernel knows; None if it does not tell."""
+    option: int | None = getattr(socket, "TCP_INFO", None)  # Linux
+    if sock is None or option is None:
+        return None
+    try:
+        info: bytes = sock.getsockopt(socket.IPPROTO_TCP, option, _TCP_INFO_BYTES)
+    except OSError:
+        return None
+    (micros,) = _TCP_INFO_RTT.unpack_from(info)
+    return float(micros) / 1e6

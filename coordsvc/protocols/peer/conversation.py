@@ -6,12 +6,14 @@ Both sides greet first::
      number of the own data folder, own addresses [peer, client, http], index of the membership,
      its members whose data folders no leader has met, for how long a lease may count on it,
      index of the latest membership known to be committed, term of the last entry,
-     numbers of the data folders that the membership notes]
+     numbers of the data folders that the membership notes, whether it knows beats]
 
 The side that dialled must be told the name it dialled; a greeting from another cluster ends the
 link before any message is looked at. Whoever is no member, or comes with another data folder than
 the member had, is greeted, told so (Dismissal), and left. What follows the first five fields may
 be missing: so do programs greet that know no numbers of folders.
+
+If both know beats, each sends an empty frame every second, and ends a link on which nothing comes.
 """
 
 from __future__ import annotations
@@ -36,6 +38,8 @@ MAGIC: Final = "coordsvc-peer"
 VERSION: Final = 1
 TLS_HANDSHAKE: Final = 22
 """The first byte from who speaks TLS."""
+BEAT: Final = bytes(4)
+"""A frame that says only that the link carries."""
 _length: Final = struct.Struct("!I").unpack_from
 
 
@@ -69,7 +73,8 @@ class PeerConversation:
     """The protocol state of one link. Bytes in, messages out; no I/O."""
 
     __slots__ = (
-        "_dialled", "_doorkeeper", "_identity", "_kept", "_knew", "_missing", "peer", "told",
+        "_dialled", "_doorkeeper", "_identity", "_kept", "_knew", "_missing", "beats", "peer",
+        "told",
     )  # fmt: skip
 
     def __init__(
@@ -85,6 +90,13 @@ class PeerConversation:
         """The other side's name, once it has greeted."""
         self.told: Greeting | None = None
         """What it said of itself."""
+        self.beats = False
+        """Whether it sends beats, and takes them: an older program does neither."""
+
+    @property
+    def is_midway(self) -> bool:
+        """Whether a message has begun to come, and is not whole yet."""
+        return len(self._kept) >= len(BEAT)
 
     def greeting(self, to: NodeId) -> bytes:
         """Return the frame with which this side starts."""
@@ -94,7 +106,7 @@ class PeerConversation:
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, knows.index]
         more = [said.unmet, said.sticky_ms, knows.committed, knows.last_term, knows.folders]
-        body: bytes = msgpack.packb([*fields, *more])
+        body: bytes = msgpack.packb([*fields, *more, True])
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
@@ -137,7 +149,7 @@ class PeerConversation:
             body = data[at + 4 : stop]
             if self.peer is None:
                 self._greeted(body)
-            else:
+            elif size or not self.beats:
                 found.append(codec.decode(body))
             at = stop
         if at < end:
@@ -182,6 +194,7 @@ class PeerConversation:
                 *more,
             ]:
                 told = _greeting_of(MemberInfo(node, identity, peer, client, http), index, more)
+                self.beats = len(more) > 5 and more[5] is True
             case _:
                 raise RemoteProtocolError("not a greeting of a replica")
         me = self._identity
