@@ -300,8 +300,10 @@ class PeerSocket(asyncio.Protocol):
             self._is_no_stranger()
 
     def _is_stranger(self) -> None:
-        """Give it GREETING_S to say who it is; who has called counts until then."""
-        self._patience = asyncio.get_running_loop().call_later(GREETING_S, self.abort)
+        """Give it a while to say who it is; who has called counts until then."""
+        # A proxy takes our call also if nobody is behind it, and the next waits for this one's end.
+        patience_s = GREETING_S if self._dialled is None else DIAL_TIMEOUT_S
+        self._patience = asyncio.get_running_loop().call_later(patience_s, self.abort)
         if self._dialled is None:
             strangers = self._links.strangers
             if len(strangers) >= STRANGERS_MAX:

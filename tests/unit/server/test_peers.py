@@ -413,3 +413,17 @@ async def test_a_link_outlives_the_patience_for_greetings(ports, monkeypatch):
     await asyncio.sleep(0.2)
     assert ends[0].told == [("made", "b")]
     await finish(*ends)
+
+
+async def test_a_call_that_is_taken_and_never_answered_is_soon_made_again(ports, monkeypatch):
+    """As by a proxy with nobody behind it."""
+    monkeypatch.setattr(module, "DIAL_TIMEOUT_S", 0.1)
+    calls = []
+    server = await asyncio.start_server(lambda _, w: calls.append(w), "127.0.0.1", ports["b"])
+    a = End("a", ports)
+    await a.start()
+    await a.until(lambda: len(calls) > 1)
+    await finish(a)
+    server.close()
+    for writer in calls:
+        writer.close()
