@@ -9,7 +9,7 @@ import pytest
 from coordsvc.protocols.peer.conversation import MAGIC, VERSION
 from coordsvc.server import pulse
 from coordsvc.testing.ports import free_ports
-from tests.unit.server.ends import End, Stranger, finish
+from tests.unit.server.ends import End, Listening, Stranger, finish
 
 BEAT_S = 0.02
 LONG_S = 3 * pulse.MISSED_MAX * BEAT_S
@@ -23,10 +23,27 @@ def ports(monkeypatch):
 
 async def test_a_link_on_which_nothing_comes_is_ended(ports):
     b = End("b", ports)
+    b.links.log = Listening()
     await b.start()
     silent = await Stranger.dial(b, "a")
     await b.until(lambda: b.told == [("made", "a"), ("lost", "a")])
+    assert [said for said, _ in b.links.log.warnings] == ["link silent"]
     silent.writer.close()
+    await finish(b)
+
+
+async def test_a_link_that_has_ended_beats_no_more(ports):
+    b = End("b", ports)
+    await b.start()
+    gone = await Stranger.dial(b, "a")
+    await b.until(lambda: b.told)
+    link = b.links.links["a"]
+    gone.writer.close()
+    await link.ended
+    written = []
+    link.write = written.append
+    await asyncio.sleep(LONG_S)
+    assert not written
     await finish(b)
 
 

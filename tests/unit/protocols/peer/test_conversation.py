@@ -11,6 +11,7 @@ from coordsvc.base import limits
 from coordsvc.base.errors import RemoteProtocolError
 from coordsvc.protocols.peer import codec
 from coordsvc.protocols.peer.conversation import (
+    BEAT,
     MAGIC,
     VERSION,
     PeerConversation,
@@ -63,6 +64,22 @@ def test_both_sides_greet_and_then_talk():
     data = listener.greeting("a") + heartbeat(1) + heartbeat(2)
     assert dialler.receive_data(data) == [Heartbeat(1, 0, 0), Heartbeat(2, 0, 0)]
     assert dialler.peer == "b"
+
+
+def test_beats_are_no_messages_nor_the_beginning_of_one():
+    listener = conversation("b")
+    listener.receive_data(conversation("a", "b").greeting("b"))
+    assert listener.receive_data(BEAT + heartbeat(1) + BEAT + BEAT[:3]) == [Heartbeat(1, 0, 0)]
+    assert not listener.is_midway
+    assert listener.receive_data(BEAT[3:] + heartbeat(2)[:4]) == []
+    assert listener.is_midway
+
+
+def test_an_empty_frame_is_an_error_from_who_has_not_said_that_it_beats():
+    listener = conversation("b")
+    listener.receive_data(frame(MAGIC, VERSION, "one", "a", "b", 7, PLACES, 5))
+    with pytest.raises(RemoteProtocolError):
+        listener.receive_data(BEAT)
 
 
 def test_a_message_that_drips_in_is_not_copied_again_for_each_piece():
