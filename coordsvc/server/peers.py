@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
+import ssl
 from collections import Counter
 from typing import Final, cast
 
@@ -190,26 +191,19 @@ class PeerLinks:
 
     async def _dial(self, peer: NodeId, attempt: int) -> PeerSocket | None:
         """Try one of the addresses where `peer` may be: another with each attempt."""
-        loop = asyncio.get_running_loop()
         places = self.book.peer(peer)
         if not places:
             return None
         turn, at = divmod(attempt, len(places))
         place = places[at]
         tls = None if self.tls is None else self.tls.context_for(peer)
+        link = PeerSocket(self, peer)
         try:
             async with asyncio.timeout(DIAL_TIMEOUT_S):
                 self._unresolved[place] += 1
                 found = await self._resolver.addresses(place.host)
                 self._unresolved[place] -= 1
-                _transport, link = await loop.create_connection(
-                    lambda: PeerSocket(self, peer),
-                    found[(turn - self._unresolved[place]) % len(found)],
-                    place.port,
-                    ssl=tls,
-                    server_hostname=None if tls is None else place.host,
-                    ssl_shutdown_timeout=None if tls is None else SHUTDOWN_S,
-                )
+                await link.call(found[(turn - self._unresolved[place]) % len(found)], place, tls)
         except (OSError, TimeoutError, ValueError) as error:  # ValueError: no name of a host
             self.log.debug("no link", peer=peer, reason=str(error))
             if tls is not None:
@@ -256,7 +250,7 @@ class PeerSocket(asyncio.Protocol):
         self.ended_here = False
         """Whether this side was the first to end it."""
         self._agreeing: asyncio.Task[None] | None = None
-        self._pulse = Pulse()
+        self._pulse = Pulse(links.driver.replica.settings.raft.election_ms)
         self._copy: int | None = None
         """Of its descriptor: if this process dies, the election does not wait for its clients."""
 
@@ -283,6 +277,21 @@ class PeerSocket(asyncio.Protocol):
         elif self._dialled is not None:
             transport.write(self._conversation.greeting(self._dialled))
 
+    async def call(self, address: str, place: Address, tls: ssl.SSLContext | None) -> None:
+        """Connect to `place` at one of its addresses; over TLS, if there is a context."""
+        try:
+            await asyncio.get_running_loop().create_connection(
+                lambda: self,
+                address,
+                place.port,
+                ssl=tls,
+                server_hostname=None if tls is None else place.host,
+                ssl_shutdown_timeout=None if tls is None else SHUTDOWN_S,
+            )
+        except asyncio.CancelledError:  # uvloop closes it without a word, also if it is a link
+            self.connection_lost(None)
+            raise
+
     def agree(self, own: socket.socket) -> None:
         """Agree with a caller on a key, if it is to be over TLS, and go on with its connection."""
         self._is_stranger()
@@ -300,10 +309,8 @@ class PeerSocket(asyncio.Protocol):
             self._is_no_stranger()
 
     def _is_stranger(self) -> None:
-        """Give it a while to say who it is; who has called counts until then."""
-        # A proxy takes our call also if nobody is behind it, and the next waits for this one's end.
-        patience_s = GREETING_S if self._dialled is None else DIAL_TIMEOUT_S
-        self._patience = asyncio.get_running_loop().call_later(patience_s, self.abort)
+        """Give it GREETING_S to say who it is; who has called counts until then."""
+        self._patience = asyncio.get_running_loop().call_later(GREETING_S, self.abort)
         if self._dialled is None:
             strangers = self._links.strangers
             if len(strangers) >= STRANGERS_MAX:

@@ -11,14 +11,19 @@ from collections.abc import Callable
 from typing import Final
 
 BEAT_S: Final = 1.0
-MISSED_MAX: Final = 5
+BORNE_BEATS_MIN: Final = 5
 """Counted in own beats, not by the clock: who stood still has not yet read what came meanwhile."""
 
 
 class Pulse:
     """Beats on one link, and notices when nothing comes from the other side."""
 
-    def __init__(self) -> None:
+    def __init__(self, election_ms: int) -> None:
+        """Prepare; silence is borne for longer than any election timeout.
+
+        The end of a link is news on which a follower campaigns at once.
+        """
+        self._missed_max = max(BORNE_BEATS_MIN, 2 * election_ms / 1000 / BEAT_S)
         self.missed = 0
         """Own beats since anything came: to be set to 0 by who reads."""
         self._timer: asyncio.TimerHandle | None = None
@@ -35,7 +40,7 @@ class Pulse:
 
     def _tick(self, beat: Callable[[], None], give_up: Callable[[], None]) -> None:
         self.missed += 1
-        if self.missed > MISSED_MAX:
+        if self.missed > self._missed_max:
             self._timer = None
             give_up()
         else:

@@ -44,7 +44,8 @@ class FakeBook:
 
 class FakeReplica:
     def __init__(self, gate):
-        self.members = self.raft = self
+        self.members = self.raft = self.settings = self
+        self.election_ms = 10
         self.gate = gate
         self.encoder = EntryEncoder()
         self.told = []

@@ -5,11 +5,14 @@ import contextlib
 import errno
 import itertools
 import os
+import socket
+import time
 
 import pytest
 import uvloop
 
 from coordsvc.protocols.peer import codec
+from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity
 from coordsvc.raft.messages import Heartbeat
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.server import peers as module
@@ -17,7 +20,7 @@ from coordsvc.server.addresses import Address
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.resolver import Resolver
 from tests.name_server import NameServer
-from tests.unit.server.ends import End, Listening, Stranger, finish
+from tests.unit.server.ends import End, FakeGate, Listening, Stranger, finish
 
 
 @pytest.fixture
@@ -415,15 +418,29 @@ async def test_a_link_outlives_the_patience_for_greetings(ports, monkeypatch):
     await finish(*ends)
 
 
-async def test_a_call_that_is_taken_and_never_answered_is_soon_made_again(ports, monkeypatch):
-    """As by a proxy with nobody behind it."""
-    monkeypatch.setattr(module, "DIAL_TIMEOUT_S", 0.1)
-    calls = []
-    server = await asyncio.start_server(lambda _, w: calls.append(w), "127.0.0.1", ports["b"])
-    a = End("a", ports)
-    await a.start()
-    await a.until(lambda: len(calls) > 1)
-    await finish(a)
-    server.close()
-    for writer in calls:
-        writer.close()
+def test_a_call_whose_time_runs_out_as_it_becomes_a_link_is_lost_and_made_again(ports, monkeypatch):
+    """uvloop closes it, and does not say so."""
+    monkeypatch.setattr(module, "DIAL_TIMEOUT_S", 0.2)
+    made = module.PeerSocket.connection_made
+
+    def greeted_during_a_standstill(link, transport):
+        monkeypatch.setattr(module.PeerSocket, "connection_made", made)
+        made(link, transport)
+        other = PeerConversation(PeerIdentity("one", "b"), FakeGate("b", {"a"}), None)
+        link.data_received(other.greeting("a"))
+        time.sleep(0.3)
+
+    async def story():
+        a, b = End("a", ports), End("b", ports)
+        b.book.places["a"] = []
+        try:
+            with socket.create_server(("127.0.0.1", ports["b"])):
+                await a.start()
+                await a.until(lambda: a.told == [("made", "b"), ("lost", "b")])
+            await b.start()
+            await a.until(lambda: a.told[2:] == [("made", "b")])
+        finally:  # else a failure would hang in the loop's end
+            await finish(a, b)
+
+    monkeypatch.setattr(module.PeerSocket, "connection_made", greeted_during_a_standstill)
+    uvloop.run(story())

@@ -12,7 +12,7 @@ from coordsvc.testing.ports import free_ports
 from tests.unit.server.ends import End, Listening, Stranger, finish
 
 BEAT_S = 0.02
-LONG_S = 3 * pulse.MISSED_MAX * BEAT_S
+LONG_S = 3 * pulse.BORNE_BEATS_MIN * BEAT_S
 
 
 @pytest.fixture
@@ -28,6 +28,18 @@ async def test_a_link_on_which_nothing_comes_is_ended(ports):
     silent = await Stranger.dial(b, "a")
     await b.until(lambda: b.told == [("made", "a"), ("lost", "a")])
     assert [said for said, _ in b.links.log.warnings] == ["link silent"]
+    silent.writer.close()
+    await finish(b)
+
+
+async def test_silence_is_borne_for_longer_than_any_election_timeout(ports):
+    b = End("b", ports)
+    b.driver.replica.election_ms = 60_000
+    await b.start()
+    silent = await Stranger.dial(b, "a")
+    await b.until(lambda: b.told)
+    await asyncio.sleep(LONG_S)
+    assert b.told == [("made", "a")]
     silent.writer.close()
     await finish(b)
 
