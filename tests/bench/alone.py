@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from statistics import mean
+from typing import TypeVar
 
 from tests.bench import calm, failover, memory, proc, start, workloads
 from tests.bench.comparison import OURS, Comparison
@@ -24,6 +25,8 @@ SESSIONS = 5_000
 PEER_SESSION_TTL_S = 30
 CALM_S_MAX = 15.0
 """A JVM that has just started goes on compiling."""
+
+T = TypeVar("T")
 
 
 def compare_singles(
@@ -45,7 +48,7 @@ def compare_singles(
 
     take(_ours_alone(wanted, options))
     for peer in peers:
-        take(_peer_alone(peer, wanted, options, require_alike))
+        take(_peer_alone(peer, wanted, options, say, require_alike))
     if "restart" in wanted:
         take(_restarts(peers, options, say))
     return list(found.values())
@@ -81,6 +84,7 @@ def _peer_alone(
     peer: Peer,
     wanted: frozenset[str],
     options: argparse.Namespace,
+    say: Callable[[str], None],
     require_alike: Callable[[Sequence[Peer], Path], None],
 ) -> Iterator[Values]:
     rounds = options.rounds or 3
@@ -98,12 +102,35 @@ def _peer_alone(
                     for _ in range(rounds)
                 ]
                 yield peer.name, subject, seconds
-    if "node" in wanted:
-        with peer:
-            yield peer.name, "node", [_node_bytes(peer)]
-    if "session" in wanted:
-        with peer:
-            yield peer.name, "session", [_session_bytes(peer)]
+    for subject, weigh in (("node", _node_bytes), ("session", _session_bytes)):
+        if subject in wanted:
+            with ExitStack() as running:
+                yield peer.name, subject, [on_a_new_cluster(running, peer, weigh, say)]
+
+
+def on_a_new_cluster(
+    running: ExitStack, peer: Peer, do: Callable[[Peer], T], say: Callable[[str], None]
+) -> T:
+    """Start a peer, to run until `running` ends, and return what `do` finds there.
+
+    ZooKeeper now and then stands still while it is filled. Then all is begun anew: what is left of
+    a first attempt would weigh on its memory and its restart.
+
+    Raises:
+        NothingAnsweredError: it fails each time.
+
+    """
+
+    def attempt(_: int) -> T:
+        with ExitStack() as trying:
+            try:
+                found = do(trying.enter_context(peer))
+            except PeersError as error:
+                raise NothingAnsweredError(str(error)) from error
+            running.push(trying.pop_all())
+            return found
+
+    return unless_it_stands_still(attempt, say)
 
 
 def _session_bytes(peer: Peer) -> float:
@@ -137,7 +164,7 @@ def _restarts(
     """
     with ExitStack() as running:
         for peer in peers:
-            running.enter_context(peer).load("fill", "-n", NODES_OF_TREE)
+            on_a_new_cluster(running, peer, lambda up: up.load("fill", "-n", NODES_OF_TREE), say)
         nodes, generator = running.enter_context(start.filled(options.folder))
         turns: dict[str, Callable[[], float]] = {
             OURS: lambda: start.restart_time(nodes, generator)[1],
