@@ -104,7 +104,7 @@ _NEEDLESS: Final = (
     ("netty*", "there is no Netty"),
     ("serverCnxnFactory", "there is one kind of connection"),
     ("clientPortListenBacklog", "the backlog is 4096, with TLS 1024"),
-    ("tcpKeepAlive", "links between members are checked by heartbeats"),
+    ("tcpKeepAlive", "links between members are checked by beats, from end to end"),
     ("clientTcpKeepAlive", "connections whose session has ended are closed"),
     ("jvm.pause.*", "there is no JVM; the metric `coordsvc_loop_lag_seconds` tells of pauses"),
     ("maxResponseCacheSize", "replies are not cached"),
