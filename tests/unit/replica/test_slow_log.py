@@ -3,6 +3,7 @@
 import pytest
 
 from coordsvc.raft.progress import UP_MS
+from coordsvc.replica.effects import Effects
 from coordsvc.replica.slow_log import REST_MS, SLOW_MS, STUCK_MS, SlowLog, keeps_quorum_waiting
 from coordsvc.replica.snapshots import TRIM_EVERY
 from coordsvc.replica.transfer import PATIENCE_MS
@@ -174,6 +175,17 @@ def test_it_stays_if_who_awaits_the_snapshot_has_no_vote(make_cluster, names, is
     reader.read("anything", now=cluster.now)
     cluster.settle()
     assert reader.of("served")
+
+
+def test_who_came_empty_is_judged_anew_by_its_next_greeting(make_cluster):
+    """It may have been filled meanwhile, and its answer lost with the link."""
+    cluster = make_cluster(known=True, start=False)
+    cluster.stop("c")
+    cluster.elect()
+    health = cluster[cluster.leader].health
+    for is_empty in (True, False):
+        health.link_made("c", Effects(), is_empty=is_empty)
+        assert ("c" in health._without_a_vote()) == is_empty
 
 
 @pytest.mark.parametrize("filled_by", ["this leader", "the one before"])

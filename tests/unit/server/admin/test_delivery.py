@@ -80,7 +80,9 @@ async def takes_but_a_part(address, size, part):
     await loop.sock_connect(own, address)
     await loop.sock_sendall(own, f"GET /{size} HTTP/1.1\r\nHost: here\r\n\r\n".encode())
     while part:
-        part -= len(await loop.sock_recv(own, part))
+        taken = await loop.sock_recv(own, part)
+        assert taken, "the answer has ended early"
+        part -= len(taken)
     return own
 
 
