@@ -222,7 +222,7 @@ class Leader:
         if progress.accepted(reply.index):
             self.maybe_commit(reply.index)
             if self.handover and sender == self.handover.target:
-                self._maybe_finish_handover(self.handover, progress)
+                self._maybe_finish_handover(sender, progress)
 
     def receive_heartbeat_reply(self, sender: NodeId, reply: HeartbeatReply) -> None:
         """Note that the follower lives; confirm reads; find out about appends that got lost."""
@@ -230,8 +230,9 @@ class Leader:
         if progress is None or reply.round > self._reads.round:
             return
         progress.heard_ms = core.now
-        if not reply.round:
-            return  # it is at something large of ours
+        if not reply.round:  # it is at something large of ours
+            progress.takes_something(core.now)
+            return
         if reply.round > progress.round:
             progress.round = reply.round
             if sender not in self._confirmers:
@@ -294,14 +295,16 @@ class Leader:
         if self.handover or target not in self.followers or target not in core.membership.voters:
             return False
         self.handover = Handover(target, core.now + core.settings.election_ms)
-        self._maybe_finish_handover(self.handover, self.followers[target])
+        self._maybe_finish_handover(target, self.followers[target])
         return True
 
-    def _maybe_finish_handover(self, handover: Handover, progress: Progress) -> None:
+    def _maybe_finish_handover(self, target: NodeId, progress: Progress) -> None:
         core = self._core
         if progress.match == core.log.last_index:
+            # Its time begins anew: an entry appended while it runs would cost it the election.
+            self.handover = Handover(target, core.now + core.settings.election_ms)
             self._asked_to_run = True
-            self._lane().append((handover.target, TimeoutNow(core.term)))
+            self._lane().append((target, TimeoutNow(core.term)))
 
     # Reads.
 
@@ -455,7 +458,7 @@ class Leader:
     def _wants_append(self, progress: Progress, last: Index) -> bool:
         if progress.flow is REPLICATE:
             return progress.nudged or (progress.next <= last and progress.has_room())
-        return progress.flow is PROBE and not progress.paused
+        return progress.flow is PROBE and (progress.nudged or not progress.paused)
 
     def _send_append(self, peer: NodeId, progress: Progress, made: dict[Index, _Made]) -> None:
         """Send what follows `progress.next`.

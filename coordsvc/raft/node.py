@@ -202,6 +202,11 @@ class RaftNode:
         progress = self._leader.followers.get(peer)
         return -1 if progress is None else progress.heard_ms
 
+    def piece_ms(self, peer: NodeId) -> Millis:
+        """Return when a follower last said that a snapshot's piece was arriving; -1: never."""
+        progress = self._leader.followers.get(peer)
+        return -1 if progress is None else progress.piece_ms
+
     def followers_at(self, *, heard_since: Millis) -> list[Index]:
         """Return behind which entry each follower needs the log, of those that have answered."""
         return [
@@ -326,7 +331,10 @@ class RaftNode:
             core.out.reads_failed.append(token)
 
     def transfer_to(self, node: NodeId, now: Millis) -> bool:
-        """Hand leadership to a voter; given up after an election timeout. False: impossible."""
+        """Hand leadership to a voter; False: impossible.
+
+        It has an election timeout to catch up, and another to be elected.
+        """
         self._core.now = now
         return self._core.role is LEADER and self._leader.transfer_to(node)
 

@@ -78,6 +78,7 @@ class Progress:
         "owed_stamp_ms",
         "part_ms",
         "paused",
+        "piece_ms",
         "prompt_until_ms",
         "round",
         "sent_ms",
@@ -94,13 +95,15 @@ class Progress:
         self.paused = False
         """PROBE: an append is on its way, or the link is down."""
         self.nudged = False
-        """REPLICATE: no answer for long; ask with an empty append whether entries were lost."""
+        """No answer for long; ask with an empty append whether entries were lost."""
         self.since_ms: Millis = now
         """Since when the leader counts on it."""
         self.heard_ms: Millis = now
         """When it last answered; at first `since_ms`, so that it has time to."""
         self.part_ms: Millis = now
         """When a part of a message came from it: no answer, but it is there."""
+        self.piece_ms: Millis = -1
+        """When it last said that a part of a snapshot's piece had come."""
         self.sent_ms: Millis = now
         """When the last append was sent."""
         self.round = 0
@@ -190,8 +193,15 @@ class Progress:
 
     def ask_again(self, last: Index) -> None:
         """Doubt the appends on their way: the follower lives, but has not answered for long."""
-        self.paused = False
-        self.nudged = self.flow is REPLICATE and self.match < last
+        if self.flow is PROBE:
+            self.nudged = self.paused
+        else:
+            self.nudged = self.flow is REPLICATE and self.match < last
+
+    def takes_something(self, now: Millis) -> None:
+        """Note that a part of a large message has reached it."""
+        if self.flow is SNAPSHOT:  # else that may be any append
+            self.piece_ms = now
 
     def accepted(self, index: Index) -> bool:
         """Note that everything up to `index` is on its disk; tell whether that is news."""
@@ -221,5 +231,5 @@ class Progress:
             return False
         self.next = max(min(index, agree_at_most + 1), 1)
         self.match = min(self.match, self.next - 1)
-        self.paused = False
+        self.paused = self.nudged = False
         return True

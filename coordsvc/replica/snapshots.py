@@ -231,7 +231,8 @@ class SnapshotTraffic:
         if self._waiting:
             self.compaction.ask()
         for peer in self._sender.stalled(now):
-            self.stop_sending(peer, now)
+            if now - self._raft.piece_ms(peer) > PATIENCE_MS:  # over a slow link one takes longer
+                self.stop_sending(peer, now)
 
     def follow(self) -> None:
         """Another replica leads: sending is its business."""

@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.raft.messages import (
     COMMAND,
@@ -8,10 +10,9 @@ from coordsvc.raft.messages import (
     Heartbeat,
     HeartbeatReply,
     SnapshotOffer,
-    TimeoutNow,
     VoteReply,
 )
-from coordsvc.raft.node import RaftNode, RaftSettings, Refusal, Role
+from coordsvc.raft.node import RaftNode, RaftSettings, Role
 from tests.scripts.raft_cluster import cluster_of
 from tests.scripts.raft_single import FIVE, LATE, THREE, ack, lead, node_of, sent, sync
 
@@ -172,12 +173,28 @@ def test_an_answer_without_progress_makes_it_ask_what_was_lost() -> None:
     assert (again.base_index, len(again.entries)) == (1, 1)
 
 
-def test_a_probe_that_was_lost_is_repeated_with_its_entries() -> None:
+def test_a_probe_without_an_answer_is_asked_about_before_its_entries_are_sent_again() -> None:
     node = node_of()
-    lead(node)  # Its first appends are lost.
-    node.step("n2", HeartbeatReply(1, 1), LATE + 100)
+    lead(node)  # Its first appends are lost, or large and still on their way.
+    for now in (LATE + 100, LATE + 200):
+        node.step("n2", HeartbeatReply(1, 1), now)
+        node.step("n2", HeartbeatReply(1, 1), now)
+        (question,) = sent(node.ready(), AppendRequest)
+        assert (question.base_index, question.entries) == (0, [])
+    node.step("n2", AppendReply(1, True, 0), LATE + 201)
     (again,) = sent(node.ready(), AppendRequest)
     assert len(again.entries) == 1
+
+
+@pytest.mark.parametrize("refusal_first", [True, False])
+def test_a_refused_probe_is_followed_by_entries_though_it_took_long(refusal_first: bool) -> None:
+    node = node_of(1, 1, term=1)
+    lead(node)
+    answers = [HeartbeatReply(2, 1), AppendReply(2, False, 2, 1, 1)]
+    for answer in answers[::-1] if refusal_first else answers:
+        node.step("n2", answer, LATE + 100)
+    (again,) = sent(node.ready(), AppendRequest)
+    assert (again.base_index, len(again.entries)) == (1, 2)
 
 
 def test_strangers_and_impossible_answers_are_ignored() -> None:
@@ -221,6 +238,18 @@ def test_a_follower_behind_the_log_is_offered_the_newest_snapshot_once() -> None
     assert node.ready().snapshot_to == ["n2"]
     node.step("n2", AppendReply(2, True, 3), LATE + 101)
     assert node.peers()["n2"].flow == "replicate"
+
+
+def test_only_who_is_owed_a_snapshot_says_that_a_piece_is_arriving() -> None:
+    node = leader(1, 1)
+    node.compact(node.snapshot_meta(3))
+    node.link_lost("n2", LATE)
+    node.step("n2", AppendReply(2, False, 3, 0, 0), LATE)
+    assert node.ready().snapshot_to == ["n2"]
+    for peer in ("n2", "n3"):
+        node.step(peer, HeartbeatReply(2, 0), LATE + 1)
+        node.step(peer, HeartbeatReply(2, 1), LATE + 2)
+    assert [node.piece_ms(peer) for peer in ("n2", "n3", "n9")] == [LATE + 1, -1, -1]
 
 
 def test_one_round_of_heartbeats_serves_all_reads_that_wait() -> None:
@@ -310,39 +339,6 @@ def test_a_round_that_was_lost_is_made_up_for_by_the_next_heartbeat() -> None:
     (beat, _) = sent(node.ready(), Heartbeat)
     node.step("n2", HeartbeatReply(1, beat.round), LATE + 101)
     assert node.ready().reads == [(1, 1)]
-
-
-def test_a_handover_is_given_up_after_an_election_timeout() -> None:
-    node = leader()
-    assert node.transfer_to("n2", LATE)
-    assert node.handing_over
-    for now in range(LATE, LATE + 1_000, 100):
-        node.step("n3", HeartbeatReply(1, 1), now)
-        node.wake(now)
-    assert node.propose([b"a"], 0, LATE + 999) is None
-    assert node.deadline() == LATE + 1_000
-    node.wake(LATE + 1_000)
-    assert not node.handing_over
-    assert node.propose([b"a"], 0, LATE + 1_000)
-
-
-def test_a_handover_needs_a_voter_that_is_not_us_and_one_at_a_time() -> None:
-    node = leader()
-    assert not node.transfer_to("n1", LATE)
-    assert not node.transfer_to("n9", LATE)
-    assert node.transfer_to("n2", LATE)
-    assert not node.transfer_to("n3", LATE)
-    assert [to for to, m in node.ready().send_now if type(m) is TimeoutNow] == ["n2"]
-    outcome = node.propose_membership(voters=("n1",), learners=(), stamp_ms=0, now=LATE)
-    assert outcome is Refusal.HANDING_OVER
-
-
-def test_a_successor_whose_log_is_not_full_is_not_asked_yet() -> None:
-    node = leader()
-    node.propose([b"a", b"b"], 0, LATE)
-    node.transfer_to("n2", LATE)
-    ack(node, "n2", index=2)
-    assert not sent(node.ready(), TimeoutNow)
 
 
 def test_a_sole_voters_term_is_kept_back_until_it_is_on_disk() -> None:

@@ -25,6 +25,10 @@ class FakeRaft:
         self.snapshot = SnapshotMeta(0, 0, MEMBERS)
         self.calls = []
         self.followers = {}  # where each is, and when it was heard
+        self.pieces = {}  # when each said that one was arriving
+
+    def piece_ms(self, peer):
+        return self.pieces.get(peer, -1)
 
     def followers_at(self, *, heard_since):
         return [at for at, heard in self.followers.items() if heard >= heard_since]
@@ -289,6 +293,15 @@ def test_where_room_is_short_what_was_kept_for_a_follower_goes(raft, effects):
     traffic.taken(SnapshotMeta(61, 1, MEMBERS), 0, effects)
     assert effects.drop_log_before == 51
     assert not shorten(traffic, 62, effects, RELIEF_MS, short_of_room=True), "there is no more"
+
+
+def test_a_transfer_goes_on_while_a_piece_is_arriving(traffic, raft, effects):
+    traffic.send_to("b", 0, effects)
+    raft.pieces["b"] = 2 * PATIENCE_MS
+    traffic.stop_stalled(3 * PATIENCE_MS)
+    assert raft.calls == []
+    traffic.stop_stalled(3 * PATIENCE_MS + 1)
+    assert raft.calls == [("sent", "b", 0, False)]
 
 
 def test_a_transfer_is_given_up_and_told(traffic, raft, effects):

@@ -1,0 +1,56 @@
+"""How a leader hands over (thesis 3.10)."""
+
+from __future__ import annotations
+
+from coordsvc.raft.messages import AppendReply, HeartbeatReply, TimeoutNow
+from coordsvc.raft.node import Refusal
+from tests.scripts.raft_single import LATE, ack, sent
+from tests.unit.raft.test_leader import leader
+
+
+def test_a_handover_is_given_up_after_an_election_timeout() -> None:
+    node = leader()
+    assert node.transfer_to("n2", LATE)
+    assert node.handing_over
+    for now in range(LATE, LATE + 1_000, 100):
+        node.step("n3", HeartbeatReply(1, 1), now)
+        node.wake(now)
+    assert node.propose([b"a"], 0, LATE + 999) is None
+    assert node.deadline() == LATE + 1_000
+    node.wake(LATE + 1_000)
+    assert not node.handing_over
+    assert node.propose([b"a"], 0, LATE + 1_000)
+
+
+def test_a_successor_that_took_long_to_catch_up_has_its_time_to_be_elected() -> None:
+    node = leader()
+    node.propose([b"a"], 0, LATE)
+    node.transfer_to("n2", LATE)
+    for now in range(LATE, LATE + 1_800, 100):
+        if now == LATE + 800:
+            node.step("n2", AppendReply(1, True, 2), now)
+        node.step("n3", HeartbeatReply(1, 1), now)
+        node.wake(now)
+        assert node.handing_over
+    assert len(sent(node.ready(), TimeoutNow)) == 1
+    node.wake(LATE + 1_800)
+    assert node.propose([b"b"], 0, LATE + 1_800)
+
+
+def test_a_handover_needs_a_voter_that_is_not_us_and_one_at_a_time() -> None:
+    node = leader()
+    assert not node.transfer_to("n1", LATE)
+    assert not node.transfer_to("n9", LATE)
+    assert node.transfer_to("n2", LATE)
+    assert not node.transfer_to("n3", LATE)
+    assert [to for to, m in node.ready().send_now if type(m) is TimeoutNow] == ["n2"]
+    outcome = node.propose_membership(voters=("n1",), learners=(), stamp_ms=0, now=LATE)
+    assert outcome is Refusal.HANDING_OVER
+
+
+def test_a_successor_whose_log_is_not_full_is_not_asked_yet() -> None:
+    node = leader()
+    node.propose([b"a", b"b"], 0, LATE)
+    node.transfer_to("n2", LATE)
+    ack(node, "n2", index=2)
+    assert not sent(node.ready(), TimeoutNow)
