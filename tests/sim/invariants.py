@@ -19,7 +19,7 @@ NATIVE_CONVERSATION: Final = "unit/protocols/native/test_conversation.py::test_"
 NATIVE_WATCHES: Final = "unit/protocols/native/test_conversation_watches.py::test_"
 PEER_CONVERSATION: Final = "unit/protocols/peer/test_conversation.py::test_"
 RAFT_FOLLOWER: Final = "unit/raft/test_follower.py::test_"
-RAFT_LEADER: Final = "unit/raft/test_leader.py::test_"
+RAFT_HANDOVER: Final = "unit/raft/test_leader_handover.py::test_"
 RAFT_PAPER: Final = "paper/test_raft_paper.py::test_"
 MEMBERSHIP_PAPER: Final = "paper/test_membership_paper.py::test_"
 RAFT_WALK: Final = "unit/raft/test_walk.py::test_"
@@ -161,7 +161,7 @@ CONSENSUS: Final = (
         "leadership transfer: never two leaders, nothing lost or doubled",
         "fault:transfer",
         "checker:raft.RaftChecker.leads",
-        RAFT_LEADER + "a_handover_is_given_up_after_an_election_timeout",
+        RAFT_HANDOVER + "a_handover_is_given_up_after_an_election_timeout",
     ),
     _row(
         17,
