@@ -19,8 +19,8 @@ from typing import Final, NamedTuple, Self
 from coordsvc_client.claims import TRY_AGAIN, Claim, ClaimState
 from coordsvc_client.clock import clock_ms
 from coordsvc_client.conversation import Conversation
-from coordsvc_client.detour import Detour
-from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure, is_endpoint
+from coordsvc_client.detour import Detour, ways_around
+from coordsvc_client.dialing import PAUSE_MS_MAX, Dialer, Secure
 from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.silence import NEVER, SILENCE_MS
 from coordsvc_client.standing import State
@@ -447,8 +447,7 @@ class Connection:
             self._end_detour()
             return
         if self._detour is None:
-            known = dict.fromkeys((*self._endpoints, *self.conversation.cluster.servers))
-            others = [each for each in known if each != self._endpoint and is_endpoint(each)]
+            others = ways_around(self._endpoint, self._endpoints, self.conversation.cluster.servers)
             if not others:
                 return
             self._detour = Detour(self.conversation, others, secure=self._secure)

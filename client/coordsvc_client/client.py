@@ -385,7 +385,8 @@ class TreeClient(SessionClient):
         """Return the changes at `path` from now on, or after the revision `since`.
 
         `children` adds those of direct children coming and going, `recursive` everything below.
-        *Now* is when a server takes the watch up: `async with` waits for that.
+        *Now* is when a server takes the watch up: `async with` waits for that, and like the
+        wait for an event for as long as it takes. `asyncio.timeout` bounds either.
         """
         self.check_loop()
         if recursive and children:

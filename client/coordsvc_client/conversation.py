@@ -26,6 +26,7 @@ from coordsvc_client.watching import WatchTable
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import (
     ANSWER_BYTES_MAX,
+    PROGRESS_BYTES,
     FrameError,
     FrameSplitter,
     decode,
@@ -63,6 +64,7 @@ class Conversation(Standing):
         "_hello_wait_ms",
         "_may_send",
         "_out",
+        "_piece_bytes",
         "_splitter",
         "client_name",
         "cluster",
@@ -100,6 +102,7 @@ class Conversation(Standing):
         """Send nothing new: the driver wants to change connections at the next quiet moment."""
         self.cluster: ClusterView = ClusterView()
         self._splitter = FrameSplitter(ANSWER_BYTES_MAX)
+        self._piece_bytes = 0  # of unfinished frames, since they last counted as progress
         self._out: list[bytes] = []
         self._connected: bool = False
         self._may_send: bool = False
@@ -189,8 +192,8 @@ class Conversation(Standing):
         self.claims.now = now
         try:
             bodies = self._splitter.split(data)
-            if not bodies:  # a piece of a long answer, behind which the one to a ping waits
-                self.lease.moved(now)
+            if not bodies:
+                self._receive_piece(len(data), now)
             for body in bodies:
                 self._receive_frame(decode(body), now)
         except FrameError as error:
@@ -200,6 +203,13 @@ class Conversation(Standing):
             self._lose_session(self._session_end)
         self.silence.heard(now, waiting=self.requests.in_flight > 0)
         self.update_state(now)
+
+    def _receive_piece(self, size: int, now: int) -> None:
+        """Wait for a long answer, behind which the one to a ping is; not if it only trickles."""
+        self._piece_bytes += size
+        if self._piece_bytes >= PROGRESS_BYTES:
+            self._piece_bytes = 0
+            self.lease.moved(now)
 
     def _receive_frame(self, messages: object, now: int) -> None:
         if type(messages) is not list:
@@ -245,7 +255,9 @@ class Conversation(Standing):
                 self._receive_goodbye(code, text, now)
             case [ops.WELCOME, int(session), bytes(password), int(timeout_ms), *rest]:
                 self._receive_welcome((session, password, timeout_ms), rest, now)
-            case [int(kind), *_] if kind < ops.GOODBYE:
+            case [ops.TAKING, *_]:
+                self.lease.moved(now)
+            case [int(kind), *_] if kind < ops.TAKING:
                 pass  # what a later server may say to those who understand it
             case _:
                 raise FrameError("a message of no known shape")

@@ -12,7 +12,8 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from coordsvc_client.conversation import Conversation
-from coordsvc_client.dialing import Dialer, Secure
+from coordsvc_client.dialing import Dialer, Secure, is_endpoint
+from coordsvc_client.endpoints import may_lead_elsewhere
 from coordsvc_client.greeting import Greeting, Verdict
 
 RECEIVE_BYTES: Final = 64 * 1024
@@ -24,6 +25,15 @@ class Found(NamedTuple):
     socket: socket.socket
     endpoint: str
     greeting: Greeting
+
+
+def ways_around(silent: str, given: Sequence[str], members: Sequence[str]) -> list[str]:
+    """Return where to try in turn beside the server at `silent`, as `Endpoints.other` does."""
+    known = dict.fromkeys((*given, *members))
+    others = [each for each in known if each != silent and is_endpoint(each)]
+    if not may_lead_elsewhere(silent, members):
+        return others
+    return [each for other in others for each in (other, silent)] or [silent]
 
 
 class Detour:

@@ -117,6 +117,14 @@ def options_of(query: str) -> dict[str, str]:
     return options
 
 
+def may_lead_elsewhere(address: object, members: Sequence[object]) -> bool:
+    """Tell whether a second call to `address` may reach another server: it is no member's own.
+
+    It may be a load balancer's, behind which the members are out of reach.
+    """
+    return len(members) > 1 and members.count(address) != 1
+
+
 class Endpoints:
     """The order of attempts: round and round from a random start, with pauses.
 
@@ -132,6 +140,7 @@ class Endpoints:
     ) -> None:
         assert addresses, "there is at least one address"
         self._given = self._addresses = tuple(addresses)
+        self._members: tuple[Address, ...] = ()
         self._below = below
         self._round_ms = session_ms // ROUNDS_PER_SESSION
         self._at = below(len(self._addresses))
@@ -147,6 +156,7 @@ class Endpoints:
         for member in members:
             with contextlib.suppress(ValueError):
                 told.append(parse_address(member))
+        self._members = tuple(told)
         addresses = tuple(dict.fromkeys((*self._given, *told)))
         if addresses != self._addresses:
             self._addresses = addresses
@@ -158,13 +168,18 @@ class Endpoints:
         self._at = (self._at + 1) % len(self._addresses)
         return address
 
-    def other(self, than: Address) -> Address | None:
-        """Return the server to try beside the one at `than`, or None if there is no other."""
-        for _ in self._addresses:
-            address = self.next()
-            if address != than:
-                return address
-        return None
+    def other(self, than: Address, attempt: int = 0) -> Address | None:
+        """Return where to try beside the server at `than`, or None if there is no other.
+
+        An address that may lead to another server has every second attempt itself.
+        """
+        again = than if may_lead_elsewhere(than, self._members) else None
+        if again is None or attempt % 2 == 0:
+            for _ in self._addresses:
+                address = self.next()
+                if address != than:
+                    return address
+        return again
 
     @property
     def rounds(self) -> int:

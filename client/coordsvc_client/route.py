@@ -204,8 +204,10 @@ class Route:
 
     async def _flee(self, left: Connection) -> None:
         """Greet other servers in turn while this one is silent; go to the first that answers."""
+        attempt = 0
         while self._link.connection is left and self._conversation.silence.is_silent:
-            address = self._endpoints.other(left.address)
+            address = self._endpoints.other(left.address, attempt)
+            attempt += 1
             if address is None:
                 return
             found = await self._greeted(address)

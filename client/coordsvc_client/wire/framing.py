@@ -17,6 +17,8 @@ FRAME_BYTES_MAX: Final = 4 * 1024 * 1024
 """A larger length closes the connection: nobody allocates what a stranger asks for."""
 ANSWER_BYTES_MAX: Final = 2 * FRAME_BYTES_MAX
 """The same of what a server sends: a transaction is answered with names longer than it gave."""
+PROGRESS_BYTES: Final = 1024
+"""So much of an unfinished frame shows that it gets on; a connection that only trickles is left."""
 
 _packer: Final = msgpack.Packer(use_bin_type=True, autoreset=True)
 pack: Final[Callable[[object], bytes]] = (

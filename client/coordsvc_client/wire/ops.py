@@ -134,3 +134,4 @@ LOCK_EVENT: Final = -3  # path, request, state, token, revision
 LEADER: Final = -4  # node, address, term, [address of each member]   who leads now ("": nobody
 #                     is known); sent again when the members change
 GOODBYE: Final = -5  # code, text                      the server closes this connection, and why
+TAKING: Final = -6  # (nothing)                        a long request is still arriving

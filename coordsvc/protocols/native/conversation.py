@@ -7,6 +7,7 @@ their consistency allows. How answers and news leave is in `connection.py`.
 from __future__ import annotations
 
 from functools import partial
+from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.errors import Refused
@@ -46,14 +47,18 @@ from coordsvc.state.parsing import validate
 from coordsvc.state.plain import is_plain
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import FrameError, FrameSplitter, decode
+from coordsvc_client.wire.framing import PROGRESS_BYTES, FrameError, FrameSplitter, decode
+
+TAKING_MS: Final = 250
+"""So often a client hears that its request is arriving: ours leaves after a silent second."""
 
 
 class NativeConversation(Connection):
     """One connection, and what its client asks."""
 
     __slots__ = (
-        "_address", "_backlog", "_hello", "_named", "_prefix", "_reading", "_splitter", "clogged",
+        "_address", "_backlog", "_hello", "_named", "_piece_bytes", "_prefix", "_reading",
+        "_splitter", "_taking_at", "clogged",
     )  # fmt: skip
 
     def __init__(self, hall: Hall, address: str, known_as: Who = ()) -> None:
@@ -67,6 +72,8 @@ class NativeConversation(Connection):
         under way: it sends all of it behind its greeting.
         """
         self._splitter = FrameSplitter()
+        self._taking_at: Millis = 0  # from when to say that a frame is arriving; 0: none is
+        self._piece_bytes = 0  # of unfinished frames, since that was last said
         self._hello: Hello | None = None
         self._prefix = b""
         self._backlog: Backlog | None = None
@@ -88,6 +95,10 @@ class NativeConversation(Connection):
             if self._stage >= OPEN:
                 if self.session:
                     self._replica.touch(self.session, now)
+                if bodies:
+                    self._taking_at = 0
+                else:
+                    self._take_piece(len(data), now)
                 for body in bodies:
                     self._request(body, now)
             else:
@@ -96,6 +107,15 @@ class NativeConversation(Connection):
             self.rejected(codes.BAD_FRAME, str(error))
         except HelloError as refusal:
             self.rejected(refusal.code, refusal.text)
+
+    def _take_piece(self, size: int, now: Millis) -> None:
+        """Tell a client that its long request gets on: behind a proxy its kernel does not know."""
+        self._piece_bytes += size
+        if not self._taking_at:
+            self._taking_at = now + TAKING_MS
+        elif now >= self._taking_at and self._piece_bytes >= PROGRESS_BYTES:
+            self._taking_at, self._piece_bytes = now + TAKING_MS, 0
+            self._send([ops.TAKING])
 
     def vouch(self) -> None:
         """Count the client as heard from: its pings wait unread."""

@@ -86,6 +86,30 @@ def test_a_long_answer_on_a_slow_line_is_waited_for(open_talk):
     assert conversation.farewell is not None, "the pings behind it were never answered"
 
 
+def test_an_answer_that_only_trickles_is_not_waited_for(open_talk):
+    conversation = open_talk.conversation
+    conversation.requests.read(ops.GET, ("/a",), open_talk.done)
+    frame = encode_frame([[1, codes.OK, 60, bytes(8_000)]])
+    conversation.receive_data(frame[:2_000], 0)
+    for second in range(8):
+        conversation.receive_data(frame[2_000 + second : 2_001 + second], second * 1_000)
+        conversation.wake(second * 1_000)
+        open_talk.sent(now=second * 1_000)
+    assert conversation.farewell is not None
+
+
+def test_a_server_that_says_it_takes_a_long_request_is_waited_for(open_talk):
+    conversation = open_talk.conversation
+    for now in range(0, 8_000, 250):
+        open_talk.say([ops.TAKING], now=now)
+        conversation.wake(now)
+        open_talk.sent(now=now)
+        assert conversation.farewell is None
+    assert conversation.lease.proved_at == 0, "that proves nothing"
+    conversation.wake(12_000)
+    assert conversation.farewell is not None
+
+
 def test_the_newest_revision_seen_goes_with_the_next_read(open_talk):
     open_talk.conversation.requests.read(ops.GET, ("/a",), open_talk.done)
     open_talk.sent()

@@ -4,7 +4,7 @@ import socket
 import pytest
 
 from coordsvc_client.conversation import Conversation
-from coordsvc_client.detour import Detour
+from coordsvc_client.detour import Detour, ways_around
 from coordsvc_client.greeting import HELLO_WAIT_MS, Verdict
 from coordsvc_client.wire import codes, ops
 
@@ -40,6 +40,12 @@ def search(detour, turns=20):
         if not poller.poll(200):
             return None
     return None
+
+
+@pytest.mark.parametrize(("members", "tried"), [("bc", "baca"), ("aa", "a"), ("abc", "bc")])
+def test_a_silent_address_that_may_lead_elsewhere_is_tried_between_the_others(members, tried):
+    ways = ways_around("a:1", ["a:1"], [f"{name}:1" for name in members])
+    assert ways == [f"{name}:1" for name in tried]
 
 
 def test_a_server_that_lets_us_in_is_found(server, refusing, conversation):

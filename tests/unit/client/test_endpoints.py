@@ -73,6 +73,18 @@ def test_beside_one_server_the_others_are_tried_in_turn():
     assert Endpoints([a], lambda n: 0).other(b) == a
 
 
+@pytest.mark.parametrize(
+    ("members", "tried"),
+    [("bc", "baca"), ("aa", "aaaa"), ("abc", "bcbc"), ("b", "bbbb")],
+    ids=["a balancer", "all name the balancer", "a member", "another name of the only one"],
+)
+def test_a_silent_address_that_may_lead_elsewhere_has_every_second_attempt(members, tried):
+    silent = Address("a", 1)
+    endpoints = Endpoints([silent], lambda n: 0)
+    endpoints.learn([f"{name}:1" for name in members])
+    assert "".join(endpoints.other(silent, attempt).host for attempt in range(4)) == tried
+
+
 def test_the_first_round_has_no_pauses_later_ones_grow_to_a_bound_until_one_succeeds():
     endpoints = Endpoints([Address("a", 1), Address("b", 1)], lambda n: n - 1, session_ms=60_000)
     pauses = [endpoints.failed() for _ in range(30)]

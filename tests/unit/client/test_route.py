@@ -125,6 +125,16 @@ async def test_with_one_address_there_is_nowhere_to_go():
 
 
 @virtual
+async def test_a_balancer_is_called_again_where_the_members_are_out_of_reach():
+    cluster = FakeCluster()
+    async with await cluster.connect() as c:
+        cluster.pipes[0].send([ops.LEADER, "n1", "hidden1:1", 5, ["hidden1:1", "hidden2:1"]])
+        cluster.pipes[0].muted = True
+        await c.create("/a", timeout=1.5)
+        assert (len(cluster.hellos), len(cluster.applied)) == (2, 1)
+
+
+@virtual
 async def test_a_slow_cluster_is_no_silent_server():
     cluster = FakeCluster(("n1", "n2"))
     async with await cluster.connect(timeout_ms=30_000) as c:

@@ -61,6 +61,7 @@ FAMILIES = {
         "LOCK_EVENT": -3,
         "LEADER": -4,
         "GOODBYE": -5,
+        "TAKING": -6,
     },
 }
 

@@ -1,9 +1,13 @@
 """What goes to a native client, with a real replica behind it."""
 
+import io
+
 from coordsvc.base import limits
+from coordsvc.protocols.native.conversation import TAKING_MS
 from coordsvc.protocols.native.reads import Attach
 from coordsvc.replica.reads import GREETINGS_PER_TURN_MAX
 from coordsvc_client.wire import ops
+from coordsvc_client.wire.framing import PROGRESS_BYTES, encode_frame
 from tests.unit.protocols.native.conftest import SERVERS
 
 
@@ -35,6 +39,23 @@ def test_who_waits_unread_is_told_who_leads_once_until_that_has_left(guest):
     for _ in range(2):
         guest.talk.show_life()
     assert [each[:2] for each in guest.hear()] == [[ops.LEADER, "a"]]
+
+
+def test_who_sends_a_long_request_hears_now_and_then_that_it_gets_on(house, guest):
+    def hears(size, after_ms):
+        guest.talk.receive_data(stream.read(size), house.now + after_ms)
+        return guest.sent() == [[ops.TAKING]]
+
+    frame = encode_frame([ops.GET, 1, ops.STALE, 0, "/" + "a" * 8 * PROGRESS_BYTES])
+    stream = io.BytesIO(2 * frame)
+    assert not hears(PROGRESS_BYTES, 0)
+    assert not hears(PROGRESS_BYTES, TAKING_MS - 1)
+    assert hears(1, TAKING_MS)
+    assert not hears(PROGRESS_BYTES, 2 * TAKING_MS - 1)
+    assert hears(1, 2 * TAKING_MS)
+    assert not hears(PROGRESS_BYTES - 1, 3 * TAKING_MS), "that only trickles"
+    assert not hears(len(frame) - stream.tell(), 3 * TAKING_MS)
+    assert not hears(PROGRESS_BYTES, 9 * TAKING_MS), "the next has only begun"
 
 
 def test_no_sign_of_life_comes_before_the_welcome_or_beside_an_answer(house, guest):
