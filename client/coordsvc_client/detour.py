@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.dialing import Dialer, Secure, is_endpoint
-from coordsvc_client.endpoints import may_lead_elsewhere
+from coordsvc_client.endpoints import OTHERS_FIRST, may_lead_elsewhere
 from coordsvc_client.greeting import Greeting, Verdict
 
 RECEIVE_BYTES: Final = 64 * 1024
@@ -33,7 +33,8 @@ def ways_around(silent: str, given: Sequence[str], members: Sequence[str]) -> li
     others = [each for each in known if each != silent and is_endpoint(each)]
     if not may_lead_elsewhere(silent, members):
         return others
-    return [each for other in others for each in (other, silent)] or [silent]
+    later = [each for other in others[OTHERS_FIRST:] for each in (other, silent)]
+    return [*others[:OTHERS_FIRST], silent, *later]
 
 
 class Detour:

@@ -19,6 +19,9 @@ ROUNDS_PER_SESSION: Final = 2
 """For how many rounds through all servers there is time in a session timeout, at the least: when
 the cluster is back after an outage, that is how long it waits to hear from a session. No more, for
 servers without a majority turn everybody away each time."""
+OTHERS_FIRST: Final = 2
+"""Attempts elsewhere before a silent address is called again. It may be just another name of a
+member that hangs, and the first of them that member's own."""
 OPTIONS: Final = frozenset(
     {"session_timeout", "timeout", "name", "tls", "ca", "certificate", "key"}
 )
@@ -171,10 +174,10 @@ class Endpoints:
     def other(self, than: Address, attempt: int = 0) -> Address | None:
         """Return where to try beside the server at `than`, or None if there is no other.
 
-        An address that may lead to another server has every second attempt itself.
+        An address that may lead to another server has, after the first, every second attempt.
         """
         again = than if may_lead_elsewhere(than, self._members) else None
-        if again is None or attempt % 2 == 0:
+        if again is None or attempt < OTHERS_FIRST or (attempt - OTHERS_FIRST) % 2:
             for _ in self._addresses:
                 address = self.next()
                 if address != than:

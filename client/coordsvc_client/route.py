@@ -12,7 +12,7 @@ from typing import Final
 
 from coordsvc_client.connection import Connection, Owner
 from coordsvc_client.conversation import Conversation
-from coordsvc_client.endpoints import Address, Endpoints, parse_address
+from coordsvc_client.endpoints import OTHERS_FIRST, Address, Endpoints, parse_address
 from coordsvc_client.greeting import Verdict
 from coordsvc_client.moves import Moves
 from coordsvc_client.pace import turn_to_shake_hands
@@ -207,21 +207,22 @@ class Route:
         attempt = 0
         while self._link.connection is left and self._conversation.silence.is_silent:
             address = self._endpoints.other(left.address, attempt)
-            attempt += 1
             if address is None:
                 return
-            found = await self._greeted(address)
+            is_hasty = attempt < OTHERS_FIRST and not self._is_secure
+            attempt += 1
+            found = await self._greeted(address, FIRST_CONNECT_S if is_hasty else CONNECT_S)
             if found is not None and self._link.connection is left:
                 self._switch(left, found)
                 return
             await asyncio.sleep(ESCAPE_PAUSE_S)
 
-    async def _greeted(self, address: Address) -> Connection | None:
+    async def _greeted(self, address: Address, connect_s: float) -> Connection | None:
         """Return a connection on which a server has let us in, while the old one stays silent."""
         await self._await_turn(is_urgent=True)
         if not self._conversation.silence.is_silent:
             return None
-        opened = await self._open(address)
+        opened = await self._open(address, connect_s)
         if opened is None:
             return None
         conversation, taken = self._conversation, False

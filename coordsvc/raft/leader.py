@@ -230,9 +230,9 @@ class Leader:
         if progress is None or reply.round > self._reads.round:
             return
         progress.heard_ms = core.now
-        if not reply.round:  # it is at something large of ours
-            progress.takes_something(core.now)
-            return
+        progress.taking_ms = -1 if reply.round else core.now
+        if not reply.round:
+            return  # it is at something large of ours
         if reply.round > progress.round:
             progress.round = reply.round
             if sender not in self._confirmers:

@@ -30,7 +30,7 @@ from coordsvc.raft.messages import (
     VoteReply,
     VoteRequest,
 )
-from coordsvc.raft.progress import REPLICATE, PeerView
+from coordsvc.raft.progress import REPLICATE, UP_MS, PeerView
 from coordsvc.raft.ready import Proposed, Ready
 
 __all__ = ["PeerView", "RaftNode", "RaftSettings", "RecoveredRaft", "Refusal", "Role"]
@@ -202,10 +202,10 @@ class RaftNode:
         progress = self._leader.followers.get(peer)
         return -1 if progress is None else progress.heard_ms
 
-    def piece_ms(self, peer: NodeId) -> Millis:
-        """Return when a follower last said that a snapshot's piece was arriving; -1: never."""
+    def is_taking(self, peer: NodeId, now: Millis) -> bool:
+        """Tell whether a follower has just said that something large of ours is still arriving."""
         progress = self._leader.followers.get(peer)
-        return -1 if progress is None else progress.piece_ms
+        return progress is not None and progress.taking_ms > max(-1, now - UP_MS)
 
     def followers_at(self, *, heard_since: Millis) -> list[Index]:
         """Return behind which entry each follower needs the log, of those that have answered."""

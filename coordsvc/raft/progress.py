@@ -78,11 +78,11 @@ class Progress:
         "owed_stamp_ms",
         "part_ms",
         "paused",
-        "piece_ms",
         "prompt_until_ms",
         "round",
         "sent_ms",
         "since_ms",
+        "taking_ms",
         "window",
     )
 
@@ -102,8 +102,8 @@ class Progress:
         """When it last answered; at first `since_ms`, so that it has time to."""
         self.part_ms: Millis = now
         """When a part of a message came from it: no answer, but it is there."""
-        self.piece_ms: Millis = -1
-        """When it last said that a part of a snapshot's piece had come."""
+        self.taking_ms: Millis = -1
+        """When it said that something large was arriving; -1 once it answers what is behind."""
         self.sent_ms: Millis = now
         """When the last append was sent."""
         self.round = 0
@@ -197,11 +197,6 @@ class Progress:
             self.nudged = self.paused
         else:
             self.nudged = self.flow is REPLICATE and self.match < last
-
-    def takes_something(self, now: Millis) -> None:
-        """Note that a part of a large message has reached it."""
-        if self.flow is SNAPSHOT:  # else that may be any append
-            self.piece_ms = now
 
     def accepted(self, index: Index) -> bool:
         """Note that everything up to `index` is on its disk; tell whether that is news."""

@@ -231,7 +231,9 @@ class SnapshotTraffic:
         if self._waiting:
             self.compaction.ask()
         for peer in self._sender.stalled(now):
-            if now - self._raft.piece_ms(peer) > PATIENCE_MS:  # over a slow link one takes longer
+            if self._raft.is_taking(peer, now):  # over a slow link one piece takes longer
+                self._sender.bear_with(peer, now)
+            else:
                 self.stop_sending(peer, now)
 
     def follow(self) -> None:

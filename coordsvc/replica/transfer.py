@@ -81,6 +81,10 @@ class Sender:
         """Return the followers from which no sign came for too long."""
         return [peer for peer, sending in self._to.items() if now - sending.last_sign > PATIENCE_MS]
 
+    def bear_with(self, peer: NodeId, now: Millis) -> None:
+        """Give a follower that is being sent a snapshot its time anew."""
+        self._to[peer].last_sign = now
+
     def active(self) -> list[NodeId]:
         """Return the followers that are being sent a snapshot."""
         return list(self._to)

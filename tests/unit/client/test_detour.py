@@ -42,7 +42,7 @@ def search(detour, turns=20):
     return None
 
 
-@pytest.mark.parametrize(("members", "tried"), [("bc", "baca"), ("aa", "a"), ("abc", "bc")])
+@pytest.mark.parametrize(("members", "tried"), [("bcd", "bcada"), ("aa", "a"), ("abc", "bc")])
 def test_a_silent_address_that_may_lead_elsewhere_is_tried_between_the_others(members, tried):
     ways = ways_around("a:1", ["a:1"], [f"{name}:1" for name in members])
     assert ways == [f"{name}:1" for name in tried]

@@ -75,14 +75,14 @@ def test_beside_one_server_the_others_are_tried_in_turn():
 
 @pytest.mark.parametrize(
     ("members", "tried"),
-    [("bc", "baca"), ("aa", "aaaa"), ("abc", "bcbc"), ("b", "bbbb")],
+    [("bcd", "bcada"), ("aa", "aaaaa"), ("abc", "bcbcb"), ("b", "bbbbb")],
     ids=["a balancer", "all name the balancer", "a member", "another name of the only one"],
 )
-def test_a_silent_address_that_may_lead_elsewhere_has_every_second_attempt(members, tried):
+def test_a_silent_address_that_may_lead_elsewhere_is_tried_behind_two_others(members, tried):
     silent = Address("a", 1)
     endpoints = Endpoints([silent], lambda n: 0)
     endpoints.learn([f"{name}:1" for name in members])
-    assert "".join(endpoints.other(silent, attempt).host for attempt in range(4)) == tried
+    assert "".join(endpoints.other(silent, attempt).host for attempt in range(5)) == tried
 
 
 def test_the_first_round_has_no_pauses_later_ones_grow_to_a_bound_until_one_succeeds():

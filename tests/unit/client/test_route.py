@@ -126,11 +126,15 @@ async def test_with_one_address_there_is_nowhere_to_go():
 
 @virtual
 async def test_a_balancer_is_called_again_where_the_members_are_out_of_reach():
+    async def dial(factory, host, port):
+        return await (reach(factory, host, port) if host == "n1" else asyncio.Event().wait())
+
     cluster = FakeCluster()
+    reach, cluster.dial = cluster.dial, dial
     async with await cluster.connect() as c:
         cluster.pipes[0].send([ops.LEADER, "n1", "hidden1:1", 5, ["hidden1:1", "hidden2:1"]])
         cluster.pipes[0].muted = True
-        await c.create("/a", timeout=1.5)
+        await c.create("/a", timeout=2.5)
         assert (len(cluster.hellos), len(cluster.applied)) == (2, 1)
 
 

@@ -13,6 +13,7 @@ from coordsvc.raft.messages import (
     VoteReply,
 )
 from coordsvc.raft.node import RaftNode, RaftSettings, Role
+from coordsvc.raft.progress import UP_MS
 from tests.scripts.raft_cluster import cluster_of
 from tests.scripts.raft_single import FIVE, LATE, THREE, ack, lead, node_of, sent, sync
 
@@ -240,16 +241,14 @@ def test_a_follower_behind_the_log_is_offered_the_newest_snapshot_once() -> None
     assert node.peers()["n2"].flow == "replicate"
 
 
-def test_only_who_is_owed_a_snapshot_says_that_a_piece_is_arriving() -> None:
-    node = leader(1, 1)
-    node.compact(node.snapshot_meta(3))
-    node.link_lost("n2", LATE)
-    node.step("n2", AppendReply(2, False, 3, 0, 0), LATE)
-    assert node.ready().snapshot_to == ["n2"]
-    for peer in ("n2", "n3"):
-        node.step(peer, HeartbeatReply(2, 0), LATE + 1)
-        node.step(peer, HeartbeatReply(2, 1), LATE + 2)
-    assert [node.piece_ms(peer) for peer in ("n2", "n3", "n9")] == [LATE + 1, -1, -1]
+def test_a_follower_is_taking_something_until_it_answers_what_is_behind_or_falls_silent() -> None:
+    node = leader()
+    assert not node.is_taking("n2", 0)
+    for peer in ("n2", "n3", "n9"):
+        node.step(peer, HeartbeatReply(1, 0), LATE)
+    node.step("n3", HeartbeatReply(1, 1), LATE)
+    assert [peer for peer in ("n2", "n3", "n9") if node.is_taking(peer, LATE + UP_MS - 1)] == ["n2"]
+    assert not node.is_taking("n2", LATE + UP_MS)
 
 
 def test_one_round_of_heartbeats_serves_all_reads_that_wait() -> None:

@@ -25,10 +25,10 @@ class FakeRaft:
         self.snapshot = SnapshotMeta(0, 0, MEMBERS)
         self.calls = []
         self.followers = {}  # where each is, and when it was heard
-        self.pieces = {}  # when each said that one was arriving
+        self.taking = set()
 
-    def piece_ms(self, peer):
-        return self.pieces.get(peer, -1)
+    def is_taking(self, peer, now):
+        return peer in self.taking
 
     def followers_at(self, *, heard_since):
         return [at for at, heard in self.followers.items() if heard >= heard_since]
@@ -297,7 +297,9 @@ def test_where_room_is_short_what_was_kept_for_a_follower_goes(raft, effects):
 
 def test_a_transfer_goes_on_while_a_piece_is_arriving(traffic, raft, effects):
     traffic.send_to("b", 0, effects)
-    raft.pieces["b"] = 2 * PATIENCE_MS
+    raft.taking.add("b")
+    traffic.stop_stalled(2 * PATIENCE_MS)
+    raft.taking.clear()  # it is there, and being stored
     traffic.stop_stalled(3 * PATIENCE_MS)
     assert raft.calls == []
     traffic.stop_stalled(3 * PATIENCE_MS + 1)
