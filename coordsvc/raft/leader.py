@@ -457,7 +457,7 @@ class Leader:
 
     def _wants_append(self, progress: Progress, last: Index) -> bool:
         if progress.flow is REPLICATE:
-            return progress.nudged or (progress.next <= last and progress.has_room())
+            return progress.nudged or (progress.next <= last and progress.window.has_room())
         return progress.flow is PROBE and (progress.nudged or not progress.paused)
 
     def _send_append(self, peer: NodeId, progress: Progress, made: dict[Index, _Made]) -> None:

@@ -7,14 +7,13 @@ SNAPSHOT   the log no longer reaches back: nothing is sent until the snapshot ha
 
 from __future__ import annotations
 
-from collections import deque
 from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis
 from coordsvc.raft.log import RaftLog
+from coordsvc.raft.window import Window
 
 UP_MS: Final = 3_000
 """A member heard from within this time counts as up."""
@@ -47,6 +46,8 @@ class PeerView:
     since_ms: Millis = 0
     owed_stamp_ms: Millis | None = None
     """Cluster time of the first entry that it has not confirmed; None if there is none."""
+    answer_ms: Millis = 0
+    """How long it took to confirm an append with none ahead of it; 0 if that is not known."""
 
     def is_up(self, now: Millis) -> bool | None:
         """Tell whether it has answered lately; None while its first answer may still come."""
@@ -71,7 +72,6 @@ class Progress:
         "commit_told",
         "flow",
         "heard_ms",
-        "in_flight_bytes",
         "match",
         "next",
         "nudged",
@@ -112,9 +112,8 @@ class Progress:
         """The commit index it will have when all that was sent has arrived."""
         self.prompt_until_ms: Millis = 0
         """Until when it is told of each commit at once: clients of its own wait for it."""
-        self.window: deque[tuple[Index, int]] = deque()
-        """REPLICATE: (last index, bytes) of each append on its way, oldest first."""
-        self.in_flight_bytes = 0
+        self.window = Window()
+        """REPLICATE: the appends on their way."""
         self.owed_stamp_ms: Millis | None = None
         """What `stamp_owed` said before the log was last compacted."""
 
@@ -132,11 +131,12 @@ class Progress:
             self.flow.value,
             self.match,
             self.next,
-            len(self.window),
+            len(self.window.appends),
             self.heard_ms,
             self.match > 0 or self.heard_ms > self.since_ms,
             self.since_ms,
             self.stamp_owed(log),
+            self.window.lone_ms,
         )
 
     def probe(self) -> None:
@@ -165,14 +165,6 @@ class Progress:
         self.paused = False
         self.nudged = False
         self.window.clear()
-        self.in_flight_bytes = 0
-
-    def has_room(self) -> bool:
-        """Tell whether the window takes another append."""
-        return (
-            len(self.window) < limits.APPENDS_IN_FLIGHT_MAX
-            and self.in_flight_bytes < limits.APPENDS_IN_FLIGHT_BYTES_MAX
-        )
 
     def has_all_sent(self, last: Index) -> bool:
         """Tell whether everything up to `last` has arrived or is on its way."""
@@ -187,8 +179,7 @@ class Progress:
             return
         assert self.flow is REPLICATE, self.flow
         if last >= self.next:
-            self.window.append((last, size))
-            self.in_flight_bytes += size
+            self.window.add(last, size, now)
             self.next = last + 1
 
     def ask_again(self, last: Index) -> None:
@@ -199,10 +190,8 @@ class Progress:
             self.nudged = self.flow is REPLICATE and self.match < last
 
     def accepted(self, index: Index) -> bool:
-        """Note that everything up to `index` is on its disk; tell whether that is news."""
-        window = self.window
-        while window and window[0][0] <= index:
-            self.in_flight_bytes -= window.popleft()[1]
+        """Note that at `heard_ms` all up to `index` was on its disk; tell whether that is news."""
+        self.window.answered(index, self.heard_ms)
         news = index > self.match
         if news:
             self.match = index

@@ -18,13 +18,14 @@ def heir_of(
 ) -> NodeId | None:
     """Return the voter that is furthest of those `linked` and heard from lately, if any.
 
+    Of equals it is who answers soonest: under a far leader every write would take long.
     With `to` only that one will do. While one that is down is waited for nothing can be written.
     Who was `tried` less often goes first: two without a state would hand it to and fro for ever.
     """
     voters = raft.membership.voters
     fit = [
-        (-tried.get(peer, 0) if tried else 0, view.match, peer)
+        (-tried.get(peer, 0) if tried else 0, view.match, -view.answer_ms, peer)
         for peer, view in raft.peers().items()
         if peer in voters and peer in linked and view.heard_ms > heard_after and to in {None, peer}
     ]
-    return max(fit)[2] if fit else None
+    return max(fit)[-1] if fit else None

@@ -25,7 +25,7 @@ class SnapshotTraffic:
     """One replica's snapshots, its own and others'. What is to be done goes into `effects`."""
 
     __slots__ = (
-        "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
+        "_has_sent", "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
         "_short_of_room", "_unvouched", "_waiting", "compaction", "held", "look_at", "receiver",
     )  # fmt: skip
 
@@ -44,6 +44,8 @@ class SnapshotTraffic:
         self._short_of_room = False
         self._keeps_more = False
         """Whether log was kept for a follower that the latest snapshot would have let go."""
+        self._has_sent = False
+        """Whether a follower was sent a snapshot since all were last found to have caught up."""
         self.compaction = compaction
         self.look_at: Index = 0
         """The revision at which the log may be too long, if much is written."""
@@ -109,11 +111,16 @@ class SnapshotTraffic:
         """Return up to where the log may go: not past a snapshot that is on its way.
 
         Or under load whoever is sent one would need a newer one when it has arrived, and so on
-        for ever. Nor past a follower that catches up among the entries kept, however long they are.
+        for ever. Nor past a follower that catches up among the entries kept, however long they are;
+        or from a snapshot, however many were written while that was on its way.
         """
         places = [self._sender.index_of(peer) for peer in self._sender.active()]
         kept_from = snapshot - self.compaction.entries_kept
         followers = self._raft.followers_at(heard_since=now - PATIENCE_MS)
+        if self._has_sent and min(followers, default=kept_from) < kept_from:
+            kept_from = min(kept_from, self._raft.first_index - 1)
+        else:
+            self._has_sent = False
         for at in places + [each for each in followers if each >= kept_from]:
             if 0 < at < through and self._raft.bytes_behind(at) <= limits.LOG_BYTES_HELD_MAX:
                 through = at
@@ -195,6 +202,7 @@ class SnapshotTraffic:
     def on_ack(self, peer: NodeId, message: SnapshotAck, now: Millis, effects: Effects) -> None:
         """The follower has so much of it: go on, or be done."""
         if self._sender.finished(peer, message.index, message.offset):
+            self._has_sent = True
             self._raft.snapshot_sent(peer, message.index, ok=True, now=now)
             return
         offset = self._sender.acknowledged(peer, message.index, message.offset, now)

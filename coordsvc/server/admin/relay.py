@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import socket
+from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final, cast
 
@@ -22,14 +23,22 @@ from coordsvc_client.resolver import Resolver
 FORWARDED: Final = "X-Coordsvc-Forwarded"
 """Says that a member asks on behalf of somebody: such a request is never passed on again."""
 ASK_S: Final = 1.0
+ASK_ROUND_TRIPS: Final = 3
+"""Beside that time: to connect, to agree on a key, and to ask."""
 ORDER_S: Final = 8.0
 
 
 class Relay:
     """A connection to the HTTP port of whoever leads."""
 
-    def __init__(self, book: AddressBook, tls: Tls | None = None) -> None:
+    def __init__(
+        self,
+        book: AddressBook,
+        tls: Tls | None = None,
+        round_trip_s: Callable[[NodeId], float | None] = lambda _member: None,
+    ) -> None:
         """Prepare; with `tls` the leader is asked over TLS, and never in the clear."""
+        self._round_trip_s = round_trip_s
         self._book = book
         self._tls = tls
         self._session: aiohttp.ClientSession | None = None
@@ -37,7 +46,7 @@ class Relay:
     async def ask(self, leader: NodeId, path: str) -> dict[str, object] | None:
         """Return what the leader answers to GET; None if it does not in time."""
         try:
-            _status, answer = await self._exchange("GET", leader, path, within_s=ASK_S)
+            answer = await self._get(leader, path)
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
             untangle(error)
             return None
@@ -87,9 +96,14 @@ class Relay:
             ValueError, and what `_exchange` raises: it does not.
 
         """
-        _status, told = await self._exchange("GET", leader, "/version", within_s=ASK_S)
+        told = await self._get(leader, "/version")
         if "coordsvc" not in told:
             raise ValueError(told.get("detail"))
+
+    async def _get(self, leader: NodeId, path: str) -> dict[str, object]:
+        within_s = ASK_S + ASK_ROUND_TRIPS * (self._round_trip_s(leader) or 0)
+        _status, answer = await self._exchange("GET", leader, path, within_s=within_s)
+        return answer
 
     async def _exchange(
         self,

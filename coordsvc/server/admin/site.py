@@ -46,7 +46,8 @@ class AdminSite:
         local, access = Local(server.driver), Access(server.book, server.settings.admin_token)
         http = server.certificates.http
         self._tls: Tls | None = None if http is None else lambda: http.current.accepts
-        self._relay = Relay(server.book, None if http is None else lambda: http.current.dials)
+        dials: Tls | None = None if http is None else lambda: http.current.dials
+        self._relay = Relay(server.book, dials, server.links.round_trip_s)
         self._commands = Commands(overview, access)
         self._health = Health(server, local)
         self._measures = Measures(server, overview)

@@ -280,3 +280,13 @@ def test_a_follower_stays_as_late_when_what_it_owes_is_compacted() -> None:
         assert node.peers()["n3"].lag_ms(LATE, 1_000) == 900
         node.compact(node.snapshot_meta(node.commit))
         assert [each.lag_ms(LATE, 1_000) for each in node.peers().values()] == [0, 900]
+
+
+def test_it_tells_how_long_a_follower_takes_to_confirm() -> None:
+    node = node_of()
+    lead(node)
+    ack(node, "n2")
+    node.propose([b"a"], 0, LATE)
+    node.ready()
+    node.step("n2", AppendReply(1, True, 2), LATE + 400)
+    assert [view.answer_ms for view in node.peers().values()] == [400, 0]

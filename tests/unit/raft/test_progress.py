@@ -32,28 +32,28 @@ def test_replication_runs_ahead_of_the_answers() -> None:
     progress = replicating()
     progress.sent(12, 100, now=1)
     progress.sent(15, 50, now=2)
-    assert (progress.next, progress.in_flight_bytes) == (16, 150)
+    assert (progress.next, progress.window.used_bytes) == (16, 150)
     assert progress.accepted(12)
-    assert (progress.in_flight_bytes, len(progress.window)) == (50, 1)
+    assert (progress.window.used_bytes, len(progress.window.appends)) == (50, 1)
     assert not progress.accepted(12)
 
 
 def test_the_window_is_bounded_in_appends() -> None:
     progress = replicating(0)
     for index in range(limits.APPENDS_IN_FLIGHT_MAX):
-        assert progress.has_room()
+        assert progress.window.has_room()
         progress.sent(index + 1, 1, now=1)
-    assert not progress.has_room()
+    assert not progress.window.has_room()
     progress.accepted(1)
-    assert progress.has_room()
+    assert progress.window.has_room()
 
 
 def test_the_window_is_bounded_in_bytes() -> None:
     progress = replicating(0)
     progress.sent(1, limits.APPENDS_IN_FLIGHT_BYTES_MAX, now=1)
-    assert not progress.has_room()
+    assert not progress.window.has_room()
     progress.accepted(1)
-    assert progress.has_room()
+    assert progress.window.has_room()
 
 
 def test_what_was_lost_on_its_way_takes_no_room() -> None:
@@ -64,14 +64,14 @@ def test_what_was_lost_on_its_way_takes_no_room() -> None:
     progress.probe()
     progress.accepted(10)
     assert progress.flow is Flow.REPLICATE
-    assert progress.has_room()
+    assert progress.window.has_room()
 
 
 def test_an_empty_append_takes_no_room() -> None:
     progress = replicating()
     progress.nudged = True
     progress.sent(10, 0, now=1)
-    assert not progress.window
+    assert not progress.window.appends
     assert not progress.nudged
 
 
@@ -79,7 +79,7 @@ def test_a_refusal_while_replicating_goes_back_to_the_match() -> None:
     progress = replicating()
     progress.sent(12, 100, now=1)
     assert progress.rejected(12, 12)
-    assert (progress.flow, progress.next, progress.in_flight_bytes) == (Flow.PROBE, 11, 0)
+    assert (progress.flow, progress.next, progress.window.used_bytes) == (Flow.PROBE, 11, 0)
 
 
 def test_an_old_refusal_means_nothing() -> None:

@@ -11,8 +11,8 @@ class Raft:
     def __init__(self, **views):
         self.membership = Membership(("a", "b", "c"), (), ("d",))
         self._views = {
-            peer: PeerView("replicate", match, match + 1, 0, heard)
-            for peer, (match, heard) in views.items()
+            peer: PeerView("replicate", match, match + 1, 0, heard, answer_ms=sum(answer_ms))
+            for peer, (match, heard, *answer_ms) in views.items()
         }
 
     def peers(self):
@@ -41,3 +41,8 @@ def test_who_is_named_must_have_been_heard_from_too():
 
 def test_who_only_learns_is_no_heir():
     assert heir_of(Raft(d=(9, 100)), ALL, heard_after=50) is None
+
+
+def test_of_equals_the_nearest_is_the_heir():
+    assert heir_of(Raft(b=(5, 100, 2), c=(5, 100, 400)), ALL, heard_after=50) == "b"
+    assert heir_of(Raft(b=(4, 100, 2), c=(5, 100, 400)), ALL, heard_after=50) == "c"

@@ -117,6 +117,21 @@ def test_long_entries_are_kept_for_a_follower_that_catches_up(raft, at, heard, s
     assert effects.drop_log_before == kept_from
 
 
+def test_who_was_sent_a_snapshot_is_kept_the_log_until_it_has_caught_up(traffic, raft):
+    def kept_from(snapshot, at):
+        raft.followers, effects = {at: 0}, Effects()
+        traffic.taken(SnapshotMeta(snapshot, 1, MEMBERS), 0, effects)
+        raft.first_index = effects.drop_log_before
+        return effects.drop_log_before
+
+    traffic.send_to("b", 0, Effects())
+    traffic.piece(ReadSnapshot("b", 0, 0), META, total=1, data=b"x", now=0, effects=Effects())
+    traffic.on_ack("b", SnapshotAck(50, 1), 0, Effects())
+    assert [kept_from(200, at=50), kept_from(300, at=150)] == [51, 151]
+    assert kept_from(400, at=100) == 381, "who needs another snapshot needs no log before it"
+    assert [kept_from(500, at=499), kept_from(600, at=499)] == [481, 581]
+
+
 def test_a_transfer_keeps_no_entries_before_it_begins_and_lets_none_go_that_stay_anyway(traffic):
     traffic.send_to("b", 0, Effects())
     before = Effects()

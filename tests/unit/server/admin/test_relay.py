@@ -55,6 +55,15 @@ async def leader():
     await server.close()
 
 
+async def test_a_far_leader_is_given_the_time_of_its_round_trips(leader, monkeypatch):
+    near, _seen = leader
+    far = Relay(near._book, round_trip_s={"n1": 5.0}.get)
+    monkeypatch.setattr("coordsvc.server.admin.relay.ASK_S", 0)
+    assert await near.ask("n1", "/good") is None
+    assert await far.ask("n1", "/good") == {"path": "/good"}
+    await far.close()
+
+
 async def test_the_leader_is_asked_on_behalf_of_somebody(leader):
     relay, seen = leader
     assert await relay.ask("n1", "/good") == {"path": "/good"}
