@@ -207,13 +207,13 @@ class RaftNode:
         progress = self._leader.followers.get(peer)
         return progress is not None and progress.taking_ms > max(-1, now - UP_MS)
 
-    def followers_at(self, *, heard_since: Millis) -> list[Index]:
+    def followers_at(self, *, heard_since: Millis) -> dict[NodeId, Index]:
         """Return behind which entry each follower needs the log, of those that have answered."""
-        return [
-            each.match if each.flow is REPLICATE else each.next - 1
-            for each in self._leader.followers.values()
+        return {
+            peer: each.match if each.flow is REPLICATE else each.next - 1
+            for peer, each in self._leader.followers.items()
             if each.heard_ms >= heard_since
-        ]
+        }
 
     def leader_lease_until(self) -> Millis:
         """Return until when reads may be served at `commit` without a round: 0 if never."""

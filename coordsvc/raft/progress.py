@@ -47,7 +47,7 @@ class PeerView:
     owed_stamp_ms: Millis | None = None
     """Cluster time of the first entry that it has not confirmed; None if there is none."""
     answer_ms: Millis = 0
-    """How long it took to confirm an append with none ahead of it; 0 if that is not known."""
+    """How long it has lately taken at best to confirm a small append; 0 if that is not known."""
 
     def is_up(self, now: Millis) -> bool | None:
         """Tell whether it has answered lately; None while its first answer may still come."""
@@ -136,7 +136,7 @@ class Progress:
             self.match > 0 or self.heard_ms > self.since_ms,
             self.since_ms,
             self.stamp_owed(log),
-            self.window.lone_ms,
+            max(self.window.quickest_ms, 0),
         )
 
     def probe(self) -> None:

@@ -15,15 +15,22 @@ from coordsvc.base.ids import Index, Millis
 
 ROOM_BYTES_MIN: Final = 256 * limits.KIB
 QUEUED_MS_MAX: Final = 400
-"""An append that is answered later than a lone one by more than this has stood in a queue."""
+"""An append that is answered later than a lone one by more than this has stood in a queue.
+
+Unless even the quickest answer takes as long: on a slow disk it waits for the sync before its own.
+"""
 GROWTH_SHARE: Final = 4
 """Of what was answered in time. Were it all, every second append of a full link would queue."""
+SMALL_BYTES: Final = 16 * limits.KIB
+"""So much takes no time of its own on a link."""
+CREEP_MS: Final = 10
+"""By so much at most one slow answer raises the time of the quickest."""
 
 
 class Window:
     """Appends that were sent and are not answered."""
 
-    __slots__ = ("_lone", "appends", "lone_ms", "room_bytes", "used_bytes")
+    __slots__ = ("_lone", "_lone_ms", "appends", "quickest_ms", "room_bytes", "used_bytes")
 
     def __init__(self) -> None:
         self.appends: deque[tuple[Index, int, Millis]] = deque()
@@ -32,8 +39,10 @@ class Window:
         self.room_bytes = ROOM_BYTES_MIN
         """While less is used another append follows, of whatever size."""
         self._lone: Index = 0
-        self.lone_ms: Millis = 0
-        """How long the answer took to the latest append with none ahead; 0 before there is one."""
+        self._lone_ms: Millis = 0
+        """How long the answer took to the latest append with none ahead of it."""
+        self.quickest_ms: Millis = -1
+        """What it has lately taken to a small one at best: round trip and sync. -1: not known."""
 
     def has_room(self) -> bool:
         """Tell whether it takes another append."""
@@ -53,14 +62,27 @@ class Window:
         appends = self.appends
         while appends and appends[0][0] <= index:
             last, size, sent_ms = appends.popleft()
+            took_ms = now - sent_ms
             if last == self._lone:
-                self.lone_ms = now - sent_ms
-            if now - sent_ms > self.lone_ms + QUEUED_MS_MAX:  # a round of such halves the room
+                self._lone_ms = took_ms
+                if size <= SMALL_BYTES:
+                    most = took_ms if self.quickest_ms < 0 else self.quickest_ms + CREEP_MS
+                    self.quickest_ms = min(took_ms, most)
+            late_ms = took_ms - self._lone_ms
+            if late_ms > QUEUED_MS_MAX and late_ms > self.quickest_ms * 5 // 4:
+                # A round of such answers halves the room.
                 self.room_bytes = max(self.room_bytes - size // 2, ROOM_BYTES_MIN)
             elif self.used_bytes >= self.room_bytes:  # room that is not used proves nothing
-                grown = self.room_bytes + size // GROWTH_SHARE
-                self.room_bytes = min(grown, limits.APPENDS_IN_FLIGHT_BYTES_MAX)
+                self._grow(size, took_ms)
             self.used_bytes -= size
+
+    def _grow(self, size: int, took_ms: Millis) -> None:
+        """Make some more room; or as much as the link has just shown that it takes."""
+        room, quickest = self.room_bytes + size // GROWTH_SHARE, self.quickest_ms
+        if size >= ROOM_BYTES_MIN:  # of less, the time is mostly noise
+            carried_ms = abs(took_ms - quickest) + CREEP_MS
+            room = max(room, size * (quickest + QUEUED_MS_MAX) // carried_ms)
+        self.room_bytes = min(room, limits.APPENDS_IN_FLIGHT_BYTES_MAX)
 
     def clear(self) -> None:
         """Take all that is on its way for lost; what is known of the link stays."""

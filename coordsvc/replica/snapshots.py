@@ -25,7 +25,7 @@ class SnapshotTraffic:
     """One replica's snapshots, its own and others'. What is to be done goes into `effects`."""
 
     __slots__ = (
-        "_has_sent", "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
+        "_fed", "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
         "_short_of_room", "_unvouched", "_waiting", "compaction", "held", "look_at", "receiver",
     )  # fmt: skip
 
@@ -44,8 +44,8 @@ class SnapshotTraffic:
         self._short_of_room = False
         self._keeps_more = False
         """Whether log was kept for a follower that the latest snapshot would have let go."""
-        self._has_sent = False
-        """Whether a follower was sent a snapshot since all were last found to have caught up."""
+        self._fed: dict[NodeId, None] = {}
+        """Followers that were sent a snapshot, and have not yet been found to have caught up."""
         self.compaction = compaction
         self.look_at: Index = 0
         """The revision at which the log may be too long, if much is written."""
@@ -117,11 +117,10 @@ class SnapshotTraffic:
         places = [self._sender.index_of(peer) for peer in self._sender.active()]
         kept_from = snapshot - self.compaction.entries_kept
         followers = self._raft.followers_at(heard_since=now - PATIENCE_MS)
-        if self._has_sent and min(followers, default=kept_from) < kept_from:
-            kept_from = min(kept_from, self._raft.first_index - 1)
-        else:
-            self._has_sent = False
-        for at in places + [each for each in followers if each >= kept_from]:
+        reached = range(self._raft.first_index - 1, kept_from)
+        self._fed = {peer: None for peer in self._fed if followers.get(peer, -1) in reached}
+        places += [at for peer, at in followers.items() if at >= kept_from or peer in self._fed]
+        for at in places:
             if 0 < at < through and self._raft.bytes_behind(at) <= limits.LOG_BYTES_HELD_MAX:
                 through = at
         return through
@@ -202,7 +201,7 @@ class SnapshotTraffic:
     def on_ack(self, peer: NodeId, message: SnapshotAck, now: Millis, effects: Effects) -> None:
         """The follower has so much of it: go on, or be done."""
         if self._sender.finished(peer, message.index, message.offset):
-            self._has_sent = True
+            self._fed[peer] = None
             self._raft.snapshot_sent(peer, message.index, ok=True, now=now)
             return
         offset = self._sender.acknowledged(peer, message.index, message.offset, now)
@@ -247,6 +246,7 @@ class SnapshotTraffic:
     def follow(self) -> None:
         """Another replica leads: sending is its business."""
         self._waiting.clear()
+        self._fed.clear()
         self._unvouched.clear()
         for peer in self._sender.active():
             self._sender.stop(peer)

@@ -67,11 +67,11 @@ def test_appends_are_pipelined_up_to_the_window() -> None:
 def test_a_follower_far_behind_gets_bounded_appends() -> None:
     node = leader()
     node.propose([b"x" * (limits.APPEND_BYTES_MAX // 2)] * 5, 0, LATE)
-    for expected, last in ((2, 3), (2, 5), (1, 6), (0, 6)):
-        requests = sent(node.ready(), AppendRequest)
-        assert [len(r.entries) for r in requests] == [expected] * (2 if expected else 0)
-        assert not sent(node.ready(), AppendRequest), "nothing is known of the link yet"
-        ack(node, "n2", "n3", index=last)
+    for expected_until_answered in ((2, 0), (2, 1, 0)):  # at first nothing is known of the link
+        for expected in expected_until_answered:
+            requests = sent(node.ready(), AppendRequest)
+            assert [len(r.entries) for r in requests] == [expected] * (2 if expected else 0)
+        ack(node, "n2", "n3", index=3)
 
 
 def test_the_commit_rides_on_the_next_append_and_goes_alone_when_idle() -> None:

@@ -239,11 +239,11 @@ def test_a_link_made_changes_nothing_where_somebody_leads() -> None:
 
 def test_it_tells_where_the_followers_are_that_have_answered() -> None:
     node = node_of(1, 1, 1, term=1)
-    assert node.followers_at(heard_since=0) == []
+    assert node.followers_at(heard_since=0) == {}
     lead(node)
     node.step("n2", AppendReply(node.term, True, 4), LATE + 10)
-    assert node.followers_at(heard_since=LATE + 10) == [4]
-    assert node.followers_at(heard_since=0) == [4, 3], "the other is still being asked"
+    assert node.followers_at(heard_since=LATE + 10) == {"n2": 4}
+    assert node.followers_at(heard_since=0) == {"n2": 4, "n3": 3}, "n3 is still being asked"
 
 
 @pytest.mark.parametrize("answer", ["an entry", "a sign of life"])

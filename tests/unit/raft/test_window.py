@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coordsvc.base import limits
-from coordsvc.raft.window import QUEUED_MS_MAX, ROOM_BYTES_MIN, Window
+from coordsvc.raft.window import CREEP_MS, QUEUED_MS_MAX, ROOM_BYTES_MIN, Window
 
 APPEND_BYTES = 100_000
 
@@ -48,8 +48,56 @@ def test_a_way_that_has_grown_long_is_no_queue() -> None:
     window.answered(1, 10)
     window.add(2, limits.APPEND_BYTES_MAX, 10)
     window.answered(2, 810)
-    assert window.lone_ms == 800
+    room = window.room_bytes
+    window.add(3, 1, 810)
+    window.add(4, APPEND_BYTES, 810)
+    window.answered(4, 1_610)
+    assert window.room_bytes == room > ROOM_BYTES_MIN
+
+
+def knowing(quickest_ms: int) -> Window:
+    window = Window()
+    window.add(1, 100, 0)
+    window.answered(1, quickest_ms)
+    return window
+
+
+@pytest.mark.parametrize(
+    ("size", "took_ms", "room_min", "room_max"),
+    [
+        (1_000_000, 880, limits.APPENDS_IN_FLIGHT_BYTES_MAX, limits.APPENDS_IN_FLIGHT_BYTES_MAX),
+        (1_000_000, 1_600, 1_400_000, 1_500_000),
+        (20_000, 800, ROOM_BYTES_MIN, 300_000),
+        (1_000_000, 790, limits.APPENDS_IN_FLIGHT_BYTES_MAX, limits.APPENDS_IN_FLIGHT_BYTES_MAX),
+    ],
+    ids=["100 Mbit/s", "10 Mbit/s", "too small to tell", "quicker than ever"],
+)
+def test_one_large_append_tells_what_a_link_takes(
+    size: int, took_ms: int, room_min: int, room_max: int
+) -> None:
+    window = knowing(800)
+    window.add(2, size, 1_000)
+    window.add(3, ROOM_BYTES_MIN, 1_000)
+    window.answered(2, 1_000 + took_ms)
+    assert room_min <= window.room_bytes <= room_max
+
+
+def test_to_wait_for_the_sync_before_its_own_is_no_queue() -> None:
+    window = knowing(800)
+    window.add(2, 100, 1_000)
+    window.add(3, ROOM_BYTES_MIN, 1_000)
+    window.answered(2, 1_800)
+    window.answered(3, 2_600)
     assert window.room_bytes > ROOM_BYTES_MIN
+
+
+def test_one_slow_answer_does_not_make_a_follower_far_but_many_do() -> None:
+    window, seen = knowing(2), []
+    for index, took_ms in enumerate([300] * 40 + [5], start=2):
+        window.add(index, 100, 0)
+        window.answered(index, took_ms)
+        seen.append(window.quickest_ms)
+    assert (seen[0], seen[-2], seen[-1]) == (2 + CREEP_MS, 300, 5)
 
 
 def test_a_link_that_has_grown_narrow_is_sent_less() -> None:

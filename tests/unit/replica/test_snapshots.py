@@ -31,7 +31,8 @@ class FakeRaft:
         return peer in self.taking
 
     def followers_at(self, *, heard_since):
-        return [at for at, heard in self.followers.items() if heard >= heard_since]
+        places = zip("bc", self.followers.items(), strict=False)
+        return {peer: at for peer, (at, heard) in places if heard >= heard_since}
 
     def snapshot_meta(self, index):
         return SnapshotMeta(index, 1, MEMBERS)
@@ -117,9 +118,18 @@ def test_long_entries_are_kept_for_a_follower_that_catches_up(raft, at, heard, s
     assert effects.drop_log_before == kept_from
 
 
-def test_who_was_sent_a_snapshot_is_kept_the_log_until_it_has_caught_up(traffic, raft):
+@pytest.mark.parametrize(
+    "end",
+    [
+        lambda _traffic, kept_from: kept_from(500, at=499),
+        lambda _traffic, kept_from: kept_from(500, at=100),
+        lambda traffic, _kept_from: traffic.follow(),
+    ],
+    ids=["it has caught up", "it needs another", "another leads"],
+)
+def test_who_was_sent_a_snapshot_is_kept_the_log_behind_it_until(traffic, raft, end):
     def kept_from(snapshot, at):
-        raft.followers, effects = {at: 0}, Effects()
+        raft.followers, effects = {at: 0, at - 1: 0}, Effects()  # the other was sent none
         traffic.taken(SnapshotMeta(snapshot, 1, MEMBERS), 0, effects)
         raft.first_index = effects.drop_log_before
         return effects.drop_log_before
@@ -128,8 +138,8 @@ def test_who_was_sent_a_snapshot_is_kept_the_log_until_it_has_caught_up(traffic,
     traffic.piece(ReadSnapshot("b", 0, 0), META, total=1, data=b"x", now=0, effects=Effects())
     traffic.on_ack("b", SnapshotAck(50, 1), 0, Effects())
     assert [kept_from(200, at=50), kept_from(300, at=150)] == [51, 151]
-    assert kept_from(400, at=100) == 381, "who needs another snapshot needs no log before it"
-    assert [kept_from(500, at=499), kept_from(600, at=499)] == [481, 581]
+    end(traffic, kept_from)
+    assert kept_from(600, at=499) == 581
 
 
 def test_a_transfer_keeps_no_entries_before_it_begins_and_lets_none_go_that_stay_anyway(traffic):
