@@ -174,7 +174,7 @@ class Endpoints:
     def other(self, than: Address, attempt: int = 0) -> Address | None:
         """Return where to try beside the server at `than`, or None if there is no other.
 
-        An address that may lead to another server has, after the first, every second attempt.
+        An address that may lead to another server has every second attempt from `OTHERS_FIRST` on.
         """
         again = than if may_lead_elsewhere(than, self._members) else None
         if again is None or attempt < OTHERS_FIRST or (attempt - OTHERS_FIRST) % 2:
