@@ -13,6 +13,7 @@ import time
 import pytest
 
 from coordsvc.cli.force import PHRASE
+from coordsvc.cli.localcluster import take_ports
 from coordsvc.cli.localnode import STOPPED, LocalNode, NodePlan, members_text
 from coordsvc_client import connect
 from tests.integration.cluster import Cluster
@@ -101,7 +102,8 @@ async def test_a_lost_majority_is_replaced_by_what_one_node_has(tmp_path):
     shutil.rmtree(old.nodes["n2"].plan.folder)
     survivor = old.nodes["n1"].plan.folder
     assert "voted for" in coordsvc("inspect", survivor)
-    new = Cluster(tmp_path / "new", nodes=1, options=SHORT, name="saved")
+    with take_ports(old.plans):  # one of them is to run again, beside the new ones
+        new = Cluster(tmp_path / "new", nodes=1, options=SHORT, name="saved")
     place = new.plans[0].folder
     words = ("force-new-cluster", survivor, "--data-dir", place, "--node", "n1")
     assert "LOST for ever" in coordsvc(*words, "--cluster", "saved", code=2)
@@ -116,7 +118,8 @@ async def test_a_lost_majority_is_replaced_by_what_one_node_has(tmp_path):
             assert stat.mzxid > last + 10**11
             async with client.lock("/lock") as lock:
                 assert lock.token > token + 10**11
-        at = await asyncio.to_thread(new.join, "n2")
+        with take_ports(old.plans):
+            at = await asyncio.to_thread(new.join, "n2")
         await asyncio.to_thread(coordctl, new, "members", "add", at)
         await until_it_has("n2", new, b"goes on")
         await asyncio.to_thread(refuse_the_old, old, new.plans[0])
