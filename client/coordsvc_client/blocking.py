@@ -447,7 +447,7 @@ class Connection:
             self._end_detour()
             return
         if self._detour is None:
-            others = ways_around(self._endpoint, self._endpoints, self.conversation.cluster.servers)
+            others = ways_around(self._endpoint, self._endpoints, self.conversation.cluster)
             if not others:
                 return
             self._detour = Detour(self.conversation, others, secure=self._secure)

@@ -12,12 +12,14 @@ class OtherCluster(Exception):
 class ClusterView:
     """The latest word on each; empty until a server has said it."""
 
-    __slots__ = ("leader", "leader_address", "name", "node", "servers")
+    __slots__ = ("leader", "leader_address", "name", "node", "node_address", "servers")
 
     def __init__(self) -> None:
         self.name: str = ""
         self.node: str = ""
         """The server at the other end; empty while there is none."""
+        self.node_address: str = ""
+        """What the server of the last welcome calls its own address; it may have others."""
         self.leader: str = ""
         self.leader_address: str = ""
         self.servers: tuple[str, ...] = ()
@@ -39,6 +41,7 @@ class ClusterView:
         if self.name not in ("", name) and self.name not in formerly:
             raise OtherCluster(f"this server belongs to cluster {name}, not {self.name}")
         self.name, self.node = name, node
+        self.node_address = more[2] if more[2:] and isinstance(more[2], str) else ""
         self.receive_news(leader, address, more[1:])
         return revision
 

@@ -11,6 +11,7 @@ import socket
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from coordsvc_client.cluster_view import ClusterView
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.dialing import Dialer, Secure, is_endpoint
 from coordsvc_client.endpoints import OTHERS_FIRST, may_lead_elsewhere
@@ -27,12 +28,13 @@ class Found(NamedTuple):
     greeting: Greeting
 
 
-def ways_around(silent: str, given: Sequence[str], members: Sequence[str]) -> list[str]:
+def ways_around(silent: str, given: Sequence[str], cluster: ClusterView) -> list[str]:
     """Return where to try in turn beside the server at `silent`, as `Endpoints.other` does."""
-    known = dict.fromkeys((*given, *members))
+    known = dict.fromkeys((*given, *cluster.servers))
     others = [each for each in known if each != silent and is_endpoint(each)]
-    if not may_lead_elsewhere(silent, members):
+    if not may_lead_elsewhere(silent, cluster.servers):
         return others
+    others.sort(key=lambda each: each == cluster.node_address)
     later = [each for other in others[OTHERS_FIRST:] for each in (other, silent)]
     return [*others[:OTHERS_FIRST], silent, *later]
 

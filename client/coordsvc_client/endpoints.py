@@ -20,8 +20,8 @@ ROUNDS_PER_SESSION: Final = 2
 the cluster is back after an outage, that is how long it waits to hear from a session. No more, for
 servers without a majority turn everybody away each time."""
 OTHERS_FIRST: Final = 2
-"""Attempts elsewhere before a silent address is called again. It may be just another name of a
-member that hangs, and the first of them that member's own."""
+"""Attempts elsewhere before a silent address is called again, or that of the member which it led
+to: it may be just another name of a member that hangs."""
 OPTIONS: Final = frozenset(
     {"session_timeout", "timeout", "name", "tls", "ca", "certificate", "key"}
 )
@@ -171,16 +171,18 @@ class Endpoints:
         self._at = (self._at + 1) % len(self._addresses)
         return address
 
-    def other(self, than: Address, attempt: int = 0) -> Address | None:
+    def other(self, than: Address, attempt: int = 0, *, own: str = "") -> Address | None:
         """Return where to try beside the server at `than`, or None if there is no other.
 
         An address that may lead to another server has every second attempt from `OTHERS_FIRST` on.
+        No sooner is `own` tried, which that server has named as its address.
         """
         again = than if may_lead_elsewhere(than, self._members) else None
         if again is None or attempt < OTHERS_FIRST or (attempt - OTHERS_FIRST) % 2:
+            put_off = own if again and attempt < OTHERS_FIRST else ""
             for _ in self._addresses:
                 address = self.next()
-                if address != than:
+                if address != than and str(address) != put_off:
                     return address
         return again
 

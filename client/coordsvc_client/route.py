@@ -206,7 +206,8 @@ class Route:
         """Greet other servers in turn while this one is silent; go to the first that answers."""
         attempt = 0
         while self._link.connection is left and self._conversation.silence.is_silent:
-            address = self._endpoints.other(left.address, attempt)
+            own = self._conversation.cluster.node_address
+            address = self._endpoints.other(left.address, attempt, own=own)
             if address is None:
                 return
             is_hasty = attempt < OTHERS_FIRST and not self._is_secure

@@ -434,7 +434,7 @@ class SimClient:
 
     def _flee(self, left: Wire) -> None:
         """Greet other servers in turn while this one is silent; go to the first that answers."""
-        address = self._endpoints.other(left.address)
+        address = self._endpoints.other(left.address, own=self.conversation.cluster.node_address)
         silent = self._wire is left and self.conversation.silence.is_silent
         if not silent or address is None:
             self._fleeing = False

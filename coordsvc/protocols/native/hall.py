@@ -78,6 +78,7 @@ class Hall:
             self.cluster,
             list(self.formerly()),
             self.servers(),
+            self.address_of(replica.node),
         ]
 
     def news_of(self, leader: NodeId | None, term: Term) -> bytes:

@@ -87,6 +87,7 @@ class FakeCluster:
         self.hellos = []
         self.intercept = None  # (pipe, request) -> True if it was dealt with
         self.refuse_hello = None  # code
+        self.tells_own_address = False
         self.bytes_per_s = 0  # to each node; 0: they are there at once
         self.applied = []  # mutations that took effect
 
@@ -180,6 +181,7 @@ class FakeCluster:
                 self.leader,
                 str(self.addresses.get(self.leader, "")),
                 self.name,
+                *([[], [], str(self.addresses[pipe.node])] if self.tells_own_address else []),
             ]
         )
 

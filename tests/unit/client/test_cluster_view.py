@@ -21,6 +21,13 @@ def test_the_first_welcome_tells_everything(view):
     assert known(view) == ("one", "n1", "n2", "h2:1", ("h1:1", "h2:1"))
 
 
+@pytest.mark.parametrize(("rest", "own"), [(["h2:1"], "h2:1"), ([], ""), ([7], "")])
+def test_each_welcome_tells_the_servers_own_address_or_that_it_is_not_known(view, rest, own):
+    view.node_address = "h1:1"
+    view.receive_welcome([8, "n2", "n2", "h2:1", "one", [], ["h1:1", "h2:1"], *rest])
+    assert view.node_address == own
+
+
 def test_nothing_is_believed_of_another_cluster(view):
     before = known(view)
     with pytest.raises(OtherCluster, match="cluster two, not one"):

@@ -3,6 +3,7 @@ import socket
 
 import pytest
 
+from coordsvc_client.cluster_view import ClusterView
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.detour import Detour, ways_around
 from coordsvc_client.greeting import HELLO_WAIT_MS, Verdict
@@ -42,10 +43,21 @@ def search(detour, turns=20):
     return None
 
 
+def cluster_of(members, own=""):
+    cluster = ClusterView()
+    cluster.servers, cluster.node_address = tuple(f"{name}:1" for name in members), own
+    return cluster
+
+
 @pytest.mark.parametrize(("members", "tried"), [("bcd", "bcada"), ("aa", "a"), ("abc", "bc")])
 def test_a_silent_address_that_may_lead_elsewhere_is_tried_between_the_others(members, tried):
-    ways = ways_around("a:1", ["a:1"], [f"{name}:1" for name in members])
+    ways = ways_around("a:1", ["a:1"], cluster_of(members))
     assert ways == [f"{name}:1" for name in tried]
+
+
+def test_the_own_address_of_a_silent_server_that_goes_by_another_name_is_tried_last():
+    ways = ways_around("a:1", ["a:1"], cluster_of("bcd", own="b:1"))
+    assert ways == [f"{name}:1" for name in "cdaba"]
 
 
 def test_a_server_that_lets_us_in_is_found(server, refusing, conversation):

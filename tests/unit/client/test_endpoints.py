@@ -85,6 +85,19 @@ def test_a_silent_address_that_may_lead_elsewhere_is_tried_behind_two_others(mem
     assert "".join(endpoints.other(silent, attempt).host for attempt in range(5)) == tried
 
 
+@pytest.mark.parametrize(
+    ("members", "tried"),
+    [("bcd", "cdaba"), ("b", "bbbbb")],
+    ids=["one of three", "the only one, whose proxy may be what hangs"],
+)
+def test_the_own_address_of_a_silent_server_is_tried_behind_the_others(members, tried):
+    silent = Address("a", 1)
+    endpoints = Endpoints([silent], lambda n: 0)
+    endpoints.learn([f"{name}:1" for name in members])
+    hosts = [endpoints.other(silent, attempt, own="b:1").host for attempt in range(5)]
+    assert "".join(hosts) == tried
+
+
 def test_the_first_round_has_no_pauses_later_ones_grow_to_a_bound_until_one_succeeds():
     endpoints = Endpoints([Address("a", 1), Address("b", 1)], lambda n: n - 1, session_ms=60_000)
     pauses = [endpoints.failed() for _ in range(30)]

@@ -7,6 +7,7 @@ import pytest
 from coordsvc_client import (
     Timeout,
 )
+from coordsvc_client.endpoints import Address
 from coordsvc_client.wire import ops
 from tests.unit.client.fakecluster import FakeCluster
 from tests.unit.client.virtual_loop import virtual
@@ -136,6 +137,22 @@ async def test_a_balancer_is_called_again_where_the_members_are_out_of_reach():
         cluster.pipes[0].muted = True
         await c.create("/a", timeout=2.5)
         assert (len(cluster.hellos), len(cluster.applied)) == (2, 1)
+
+
+@virtual
+async def test_a_silent_server_is_not_called_first_by_its_other_name():
+    async def dial(factory, host, port):
+        dialled.append(host)
+        return await reach(factory, "n1" if host == "alias" else host, port)
+
+    cluster, dialled = FakeCluster(("n1", "n2")), []
+    reach, cluster.dial, cluster.tells_own_address = cluster.dial, dial, True
+    cluster.addresses = {"alias": Address("alias", 1), **cluster.addresses}
+    async with await cluster.connect() as c:
+        cluster.pipes[0].send([ops.LEADER, "n1", "n1:2181", 5, ["n1:2181", "n2:2181"]])
+        cluster.pipes[0].muted = True
+        await c.create("/a", timeout=2.5)
+        assert dialled == ["alias", "n2"]
 
 
 @virtual

@@ -17,8 +17,8 @@ from tests.unit.protocols.native.conftest import SERVERS, House
 def test_a_greeting_opens_a_session(house):
     (welcome,) = house.guest().hello(timeout_ms=1)
     kind, session, password, timeout_ms, revision, node, leader, address, *more = welcome
-    cluster, formerly, servers = more
-    assert (formerly, servers) == ([], SERVERS)
+    cluster, formerly, servers, own = more
+    assert (formerly, servers, own) == ([], SERVERS, "a.example:1")
     assert (kind, password, node, leader, cluster) == (ops.WELCOME, b"password", "a", "a", "one")
     assert session == revision
     assert timeout_ms == 1_000, "within the server's bounds"
