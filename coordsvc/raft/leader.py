@@ -8,6 +8,7 @@ from typing import Final, TypeAlias
 
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.raft import membership as rules
+from coordsvc.raft.check_quorum import CheckQuorum
 from coordsvc.raft.core import NEVER, Core, Handlers, handles
 from coordsvc.raft.membership import Refusal
 from coordsvc.raft.messages import (
@@ -66,10 +67,7 @@ class Leader:
         self._heartbeat_at: Millis = 0
         self._news_at: Millis = 0
         """When to tell those who do not know it of the commit; 0: everybody knows."""
-        self._quorum_sign_ms: Millis = 0
-        """The last sign of a quorum, when that was looked at last."""
-        self._busy_ms: Millis = 0
-        """For how long since then this node was too busy to listen."""
+        self._check_quorum = CheckQuorum(core)
         self._reads = ReadRounds()
         self._confirmers: list[NodeId] = []
         """Whom rounds of reads ask: enough for a quorum. Empty: to be chosen."""
@@ -120,7 +118,7 @@ class Leader:
         due = min(self._heartbeat_at, self._doubt_at)
         if core.now < due:
             return
-        if self._is_forsaken(due):
+        if self._check_quorum.is_lost(self.followers, due):
             core.logger.warning("raft.quorum_lost", term=core.term)
             core.follow(core.term, None)
             return
@@ -128,29 +126,7 @@ class Leader:
 
     def owed_from(self) -> Millis:
         """Return since when the answers of a quorum have been due; -1 if they have come."""
-        due = self._quorum_heard_ms() + self._core.settings.heartbeat_ms
-        return due if due < self._core.now else -1
-
-    def _quorum_heard_ms(self) -> Millis:
-        heard = {peer: progress.heard_ms for peer, progress in self.followers.items()}
-        heard[self._core.me] = self._core.now
-        return self._core.members.quorum.reached(heard)
-
-    def _is_forsaken(self, due: Millis) -> bool:
-        """Tell whether no quorum was there for an election timeout, were it with part of a message.
-
-        This was to be looked at when it was `due`. Who is woken late was busy: that time does not
-        count, as nobody was asked in it, and answers still wait to be read.
-        """
-        core = self._core
-        signs = {peer: max(p.heard_ms, p.part_ms) for peer, p in self.followers.items()}
-        signs[core.me] = core.now
-        heard = core.members.quorum.reached(signs)
-        if heard != self._quorum_sign_ms:
-            self._quorum_sign_ms, self._busy_ms = heard, 0
-        is_forsaken = heard + self._busy_ms + core.settings.election_ms <= due
-        self._busy_ms += core.now - due
-        return is_forsaken
+        return self._check_quorum.owed_from(self.followers)
 
     # Proposals.
 

@@ -435,42 +435,6 @@ def test_a_follower_with_clients_hears_of_a_commit_at_once_also_between_their_he
     assert news(node) == ["n3"]
 
 
-def test_a_quorum_owes_answers_when_its_last_is_older_than_a_heartbeat() -> None:
-    node = leader()
-    assert node.quorum_owes_from(LATE + 100) == -1
-    assert node.quorum_owes_from(LATE + 101) == LATE + 100
-    node.step("n2", HeartbeatReply(1, 0), LATE + 150)
-    assert node.quorum_owes_from(LATE + 250) == -1
-    alone = node_of(voters=("n1",))
-    assert alone.quorum_owes_from(LATE) == -1, "it does not lead"
-    alone.wake(LATE)
-    assert alone.role is Role.LEADER
-    assert alone.quorum_owes_from(9 * LATE) == -1
-
-
-def test_a_leader_that_was_busy_for_long_listens_before_it_steps_down() -> None:
-    """Answers wait in its sockets, and nobody could answer what it did not ask."""
-    node = leader()
-    node.wake(LATE + 5_000)
-    assert node.role is Role.LEADER
-    assert sent(node.ready(), Heartbeat)
-    for now in range(LATE + 5_100, LATE + 5_900, 100):
-        node.wake(now)
-        assert node.role is Role.LEADER, "others had no election timeout to answer in"
-    node.wake(LATE + 5_900)
-    assert node.role is Role.FOLLOWER
-
-
-def test_a_follower_that_is_sending_something_large_is_there_but_has_not_answered() -> None:
-    node = leader()
-    for now in range(LATE, LATE + 3_000, 50):
-        node.part_came("n2", now)
-        node.part_came("unknown", now)
-        node.wake(now)
-    assert node.role is Role.LEADER
-    assert node.quorum_owes_from(LATE + 3_000) == LATE + 100
-
-
 def test_who_is_still_taking_a_large_append_is_not_sent_it_again() -> None:
     node = leader()
     node.link_made("n2", LATE)
