@@ -242,7 +242,8 @@ class Server:
         if self.replica.leading:
             self.log.warning("nobody took leadership over: the others will elect one")
         else:
-            self.log.info("leadership handed over", to=self.replica.raft.leader)
+            raft = self.replica.raft  # the heir may still be counting its votes
+            self.log.info("leadership handed over", to=raft.leader or raft.vote)
 
 
 async def listening(start: Coroutine[None, None, None], address: Address, option: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import shutil
 
 import pytest
@@ -45,7 +46,8 @@ async def test_a_rolling_restart_under_load_loses_no_session_and_no_write(tmp_pa
                 break
             await asyncio.sleep(0.1)
     print(*report, f"outages of orderly stops: {outages}", sep="\n")
-    assert "leadership handed over" in log
+    handed = next(json.loads(line) for line in log.splitlines() if "leadership handed over" in line)
+    assert handed["to"] in set(cluster.nodes) - {first}
     assert max(outages) < HAND_OVER_OUTAGE_S_MAX
     assert len(snapshots) == 2 * len(cluster.nodes), "snapshots were taken, and two kept"
 
