@@ -157,9 +157,14 @@ class Desk:
 
     def attach(self, client: Client, session: SessionId) -> None:
         """Make `client` the one that hears the answers to `session`."""
-        old = self.attached.get(session)
+        if self.attached.get(session) is not client:
+            self.moved(session)
         self.attached[session] = client
-        if old is not None and old is not client:
+
+    def moved(self, session: SessionId) -> None:
+        """A session goes on over another connection: end the one that it has here, if any."""
+        old = self.attached.pop(session, None)
+        if old is not None:
             self._forget_pending(old)
             old.rejected(codes.SESSION_MOVED, "the session was attached on another connection")
 

@@ -37,8 +37,8 @@ class ReadQueue:
     """Reads that wait for the leader's confirmation, or for the state to catch up."""
 
     __slots__ = (
-        "_asked", "_gone", "_in_vain", "_is_slow", "_is_void", "_looked_at", "_new", "_overdue",
-        "_patient", "_token", "_told", "_trust_until", "behind", "doubt_from", "owed", "owed_from",
+        "_asked", "_gone", "_in_vain", "_is_slow", "_looked_at", "_new", "_overdue", "_patient",
+        "_token", "_told", "_trust_until", "behind", "doubt_from", "is_urgent", "owed", "owed_from",
         "told_from",
     )  # fmt: skip
 
@@ -69,8 +69,9 @@ class ReadQueue:
         """Of whom the leader was told since the last round."""
         self._in_vain: dict[SessionId, None] = {}
         """Of whom it was told in what may be lost: the next round tells of them again."""
-        self._is_void = False
-        """Whether a round will not be answered that told of sessions: the next one is urgent."""
+        self.is_urgent = False
+        """Whether sessions cannot wait for the next round: one that told of them will not be
+        answered, or they are about to lapse."""
         self._overdue = -1
         """The token of the last round that was given up because its answer took too long."""
         self._is_slow = False
@@ -91,8 +92,8 @@ class ReadQueue:
 
     @property
     def unasked(self) -> bool:
-        """Whether reads wait for a round, or sessions that a new leader is to hear of at once."""
-        return bool(self._new) or self._is_void
+        """Whether reads wait for a round, or sessions that the leader is to hear of at once."""
+        return bool(self._new) or self.is_urgent
 
     def are_ripe(self, applied: Index) -> bool:
         """Tell whether `serve` would serve any."""
@@ -104,7 +105,7 @@ class ReadQueue:
         If none waits, the answer tells all the same that the leader has heard from here.
         """
         self._drop_gone()
-        self._is_void = False
+        self.is_urgent = False
         self._token += 1
         since = now if self.told_from < 0 else self.told_from
         self.told_from = -1
@@ -161,7 +162,7 @@ class ReadQueue:
         With `asked_before`, only those that are older: an answer can be lost without a sign.
         """
         if asked_before is None:
-            self._is_void |= self.doubt_from >= 0
+            self.is_urgent |= self.doubt_from >= 0
             self._is_slow, self._overdue = False, -1
             self._in_vain.update(dict.fromkeys(self._told))
             self._told = []

@@ -64,6 +64,12 @@ class Replica(Turning):
         else:
             self.desk.touched[session] = None
 
+    def touch_at_once(self, session: SessionId, now: Millis) -> None:
+        """As `touch`, for a session that would lapse while a follower gathers more to tell of."""
+        self.touch(session, now)
+        if self.raft.leader != self.node:
+            self.reads.is_urgent = True
+
     def touch_by_greeting(self, session: SessionId, password: bytes | None, now: Millis) -> None:
         """Take a greeting for a sign of life as it comes: it may wait behind thousands."""
         known = self.machine.sessions.by_id.get(session)

@@ -118,3 +118,5 @@ class Telling:
         if asker is not None:
             self._desk.attach(asker, session)
             asker.welcomed(session, password, timeout_ms)
+        else:  # else its pings would be answered, and its client not learn that it cannot write
+            self._desk.moved(session)

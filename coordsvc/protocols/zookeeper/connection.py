@@ -30,6 +30,8 @@ CLOSED: Final = 3
 
 THROTTLED_BYTES_MAX: Final = 64 * limits.KIB
 """Held of a connection whose writes wait, as those of thousands may: the rest stays unread."""
+OVERFLOW_BYTES_MAX: Final = 256 * limits.KIB
+"""Of events behind a full outbox: a client on a slow link fills that with its own long answers."""
 
 
 class Connection(Client, Answering):
@@ -40,8 +42,8 @@ class Connection(Client, Answering):
 
     __slots__ = (
         "_address", "_answers", "_congested", "_connecting", "_dirty", "_hall", "_heard_at",
-        "_held", "_held_bytes", "_line", "_outbox", "_read_only", "_replica", "_stage", "pending",
-        "session", "tally", "told", "unsent_bytes", "who",
+        "_held", "_held_bytes", "_line", "_outbox", "_overflow_bytes", "_read_only", "_replica",
+        "_stage", "pending", "session", "tally", "told", "unsent_bytes", "who",
     )  # fmt: skip
 
     def __init__(self, hall: ZooKeeperHall, address: str, who: Who) -> None:
@@ -58,7 +60,7 @@ class Connection(Client, Answering):
         self._held: deque[bytes] = deque()  # frames that nobody has looked at yet
         self._held_bytes = 0
         self._outbox: list[bytes] = []
-        self.unsent_bytes = 0
+        self.unsent_bytes = self._overflow_bytes = 0
         self._dirty = self.told = self._congested = False
         self.who: Who = who
         """Who the client has shown to be."""
@@ -180,15 +182,17 @@ class Connection(Client, Answering):
         """Pass on a change; `watch_id` is what the watch is told."""
         if self._stage != OPEN or not may_hear(self._replica.machine, watch_id, event, self.who):
             return
+        frame = event_frame(watch_id, path_told(watch_id, event))
         if self._congested or self.unsent_bytes > limits.OUTBOX_BYTES_MAX:
-            self._close()  # it does not read; when it comes back it asks for what it missed
-        else:
-            frame = event_frame(watch_id, path_told(watch_id, event))
-            self._outbox.append(frame)
-            self.unsent_bytes += len(frame)
-            if not (self._dirty or self.told):
-                self.told = True
-                self._hall.told.append(self)
+            self._overflow_bytes += len(frame)
+            if self._overflow_bytes > OVERFLOW_BYTES_MAX:
+                self._close()  # it does not read; when it comes back it asks for what it missed
+                return
+        self._outbox.append(frame)
+        self.unsent_bytes += len(frame)
+        if not (self._dirty or self.told):
+            self.told = True
+            self._hall.told.append(self)
 
     def watch_lost(self, watch_id: int, code: int, revision: Index) -> None:
         """Close: the client sets its watches again elsewhere, and hears what it missed."""

@@ -36,10 +36,13 @@ from coordsvc.protocols.zookeeper.writes import (
     request_of,
 )
 from coordsvc.replica.codec import command_prefix
+from coordsvc.replica.desk import TOUCH_MS
 from coordsvc.state.acl import Who
 from coordsvc.state.results import Applied
 
 _FREQUENT: Final = frozenset({numbers.SET_DATA, numbers.CREATE})
+LAST_MOMENT_MS: Final = 2 * TOUCH_MS
+"""A sign of life that comes so shortly before its session's end is passed on at once."""
 
 
 class ZooKeeperConversation(Connection):
@@ -62,6 +65,7 @@ class ZooKeeperConversation(Connection):
     def congested(self, is_so: bool) -> None:
         """More than limits.OUTBOX_BYTES_MAX are unsent, or no longer."""
         self._congested = is_so
+        self._overflow_bytes = 0
         self.go_on()
 
     def go_on(self) -> None:
@@ -88,10 +92,13 @@ class ZooKeeperConversation(Connection):
         except FrameError:
             self._close()
             return
-        self._heard_at = now
+        silent_ms, self._heard_at = now - self._heard_at, now
         self.tally.asked(now)
         if self._stage == OPEN:
-            self._replica.touch(self.session, now)
+            if silent_ms > self._connecting.timeout_ms - LAST_MOMENT_MS:
+                self._replica.touch_at_once(self.session, now)
+            else:
+                self._replica.touch(self.session, now)
             for frame in frames:
                 self._take(frame)
             return

@@ -33,12 +33,10 @@ def test_a_session_moves_with_its_ephemerals_and_the_old_connection_can_write_no
     new.greet(session, password)
     cluster.settle()
     assert new.welcome() == (session, password)
-    old.send(numbers.EXISTS, records.pack_path_watch("/e", False))
-    assert old.errors() == [0], "the old server may still answer reads"
+    assert old.talk.closed, "else whose greeting came late would go on in a session it has lost"
     old.create("/late")
     cluster.settle()
     assert old.errors() == []
-    assert old.talk.closed
     assert everywhere(cluster, "/late") == [False] * 3
     new.create("/on")
     new.create("/e/child")
@@ -116,6 +114,25 @@ def test_a_client_that_pings_any_server_is_never_expired_by_a_new_leader(cluster
             cluster.settle()
     assert not caller.talk.closed
     assert session in cluster[at].machine.sessions.by_id
+
+
+@pytest.mark.parametrize("early_ms", [10, 200, 600])
+def test_a_ping_at_a_busy_follower_counts_until_the_last_moment(cluster, doors, early_ms):
+    leader, at = cluster.leader, cluster.followers[0]
+    busy, caller = doors[at].dial(), doors[at].dial()
+    busy.greet()
+    caller.greet(timeout_ms=4_000)
+    cluster.settle()
+    session, _ = caller.welcome()
+    for _ in range(10):
+        for _ in range((4_000 - early_ms) // 10):
+            busy.send(numbers.PING)
+            cluster.advance(10)
+        caller.send(numbers.PING)
+        cluster.settle()
+    assert session in cluster[leader].machine.sessions.by_id
+    asked = sum(isinstance(message, ReadIndexRequest) for *_, message in cluster.sent)
+    assert asked < 200, "those of the busy one are still told of together"
 
 
 def test_a_sync_behind_a_partition_is_not_answered_from_an_old_state(cluster, doors):

@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.base.vocabulary import codes
 from coordsvc.protocols.zookeeper import numbers
+from coordsvc.protocols.zookeeper.connection import OVERFLOW_BYTES_MAX
 from coordsvc.state.events import Event
 
 
@@ -30,13 +31,36 @@ def test_who_is_only_told_of_events_waits_for_a_slice(house, guest):
     assert [answer.xid for answer in guest.hear()] == [-1, -2]
 
 
+def watch_long_paths(guest, eighths):
+    """Return watched nodes whose events take so many eighths of what may overflow."""
+    paths = [f"/{number:01000}" for number in range(OVERFLOW_BYTES_MAX * eighths // 8 // 1_033)]
+    for path in paths:
+        guest.create(path)
+        guest.get(path, watch=True)
+    return paths
+
+
+def delete_all(guest, paths):
+    for path in paths:
+        guest.delete(path)
+
+
 def test_one_that_does_not_read_is_cut_off(house, guest):
-    guest.create("/a")
-    guest.get("/a", watch=True)
+    paths = watch_long_paths(guest, 9)
     guest.talk.congested(True)
-    house.guest().set("/a", b"1")
+    delete_all(house.guest(), paths)
     assert guest.talk.closed
     assert not house.replica.watches.paths
+
+
+def test_one_that_is_behind_with_long_answers_gets_some_events_each_time(house, guest):
+    for _ in range(2):
+        paths = watch_long_paths(guest, 7)
+        guest.talk.congested(True)
+        delete_all(house.guest(), paths)
+        guest.talk.congested(False)
+        assert [answer.xid for answer in guest.hear()] == [-1] * len(paths)
+    assert not guest.talk.closed
 
 
 @pytest.mark.parametrize("call", ["refused", "read_refused", "watch_lost"])
