@@ -25,12 +25,16 @@ SMALL_BYTES: Final = 16 * limits.KIB
 """So much takes no time of its own on a link."""
 CREEP_MS: Final = 10
 """By so much at most one slow answer raises the time of the quickest."""
+IDLE_MS: Final = 5_000
+"""Room that was not needed for so long is given up: the link may be another by now (RFC 7661)."""
 
 
 class Window:
     """Appends that were sent and are not answered."""
 
-    __slots__ = ("_lone", "_lone_ms", "appends", "quickest_ms", "room_bytes", "used_bytes")
+    __slots__ = (
+        "_lone", "_lone_ms", "_needed_ms", "appends", "quickest_ms", "room_bytes", "used_bytes",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.appends: deque[tuple[Index, int, Millis]] = deque()
@@ -38,6 +42,8 @@ class Window:
         self.used_bytes = 0
         self.room_bytes = ROOM_BYTES_MIN
         """While less is used another append follows, of whatever size."""
+        self._needed_ms: Millis = 0
+        """When more than the least room was last in use."""
         self._lone: Index = 0
         self._lone_ms: Millis = 0
         """How long the answer took to the latest append with none ahead of it."""
@@ -54,6 +60,8 @@ class Window:
         """Note that an append up to `last` with `size` bytes has left."""
         if not self.appends:
             self._lone = last
+        if now - self._needed_ms > IDLE_MS and self.used_bytes < ROOM_BYTES_MIN:
+            self.room_bytes = ROOM_BYTES_MIN
         self.appends.append((last, size, now))
         self.used_bytes += size
 
@@ -63,6 +71,8 @@ class Window:
         while appends and appends[0][0] <= index:
             last, size, sent_ms = appends.popleft()
             took_ms = now - sent_ms
+            if self.used_bytes >= ROOM_BYTES_MIN:
+                self._needed_ms = now
             if last == self._lone:
                 self._lone_ms = took_ms
                 if size <= SMALL_BYTES:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coordsvc.base import limits
-from coordsvc.raft.window import CREEP_MS, QUEUED_MS_MAX, ROOM_BYTES_MIN, Window
+from coordsvc.raft.window import CREEP_MS, IDLE_MS, QUEUED_MS_MAX, ROOM_BYTES_MIN, Window
 
 APPEND_BYTES = 100_000
 
@@ -104,6 +104,27 @@ def test_a_link_that_has_grown_narrow_is_sent_less() -> None:
     window = Window()
     flood(window, round_trip_ms=100, bytes_per_ms=100_000)
     assert flood(window, round_trip_ms=100, bytes_per_ms=1_250)[1] < 2 * QUEUED_MS_MAX
+
+
+@pytest.mark.parametrize(("pause_ms", "is_kept"), [(IDLE_MS, True), (IDLE_MS + 1, False)])
+def test_room_that_is_not_needed_for_long_is_given_up(pause_ms: int, is_kept: bool) -> None:
+    """A whole window would leave before any answer tells that the link has grown narrow."""
+    window = knowing(1)
+    window.add(2, limits.APPEND_BYTES_MAX, 60_000)
+    window.answered(2, 60_010)
+    window.add(3, 100, 61_000)
+    window.answered(3, 61_001)
+    window.add(4, limits.APPEND_BYTES_MAX, 60_010 + pause_ms)
+    assert window.has_room() == is_kept
+
+
+def test_room_that_waits_for_answers_is_needed() -> None:
+    window = knowing(1)
+    window.add(2, limits.APPEND_BYTES_MAX, 0)
+    window.answered(2, 10)
+    window.add(3, limits.APPEND_BYTES_MAX, 10)
+    window.add(4, 100, 2 * IDLE_MS)
+    assert window.has_room()
 
 
 def test_small_appends_make_no_room_for_large_ones() -> None:
