@@ -190,12 +190,12 @@ class Core:
         return self.members.current
 
     def start(self, actors: dict[Role, Actor]) -> None:
-        """Begin as a follower. A sole voter has nobody to wait for."""
+        """Begin as a follower. A sole voter waits only for the lease of a leader that has left."""
         self._actors = actors
         self.actor = actors[Role.FOLLOWER]
         self.actor.enter()
         if rules.is_sole_voter(self.membership, self.me):
-            self.election_deadline = self.now
+            self.election_deadline = self.sticky_until
 
     # Time.
 

@@ -150,14 +150,23 @@ class Server:
                 "yet who they are. Start it with the same members, or join, as the first time."
             )
 
+    async def _keep_promise(self) -> None:
+        """Stay silent for as long as a lease may count on by the settings of the last start."""
+        before_ms, sticky_ms = self.folder.identity.sticky_ms, self.replica.raft.sticky_ms
+        if before_ms > sticky_ms:  # else Raft keeps it
+            self.log.info("waiting for a lease of the former settings to end", ms=before_ms)
+            await asyncio.sleep(before_ms / 1000)
+        self.folder.note_sticky(sticky_ms)
+
     async def start(self) -> None:
         """Open the doors.
 
         Raises:
-            SetupError: an address is not to be had.
+            SetupError: an address is not to be had, or the data folder cannot be written.
 
         """
         settings = self.settings
+        await self._keep_promise()
         await listening(
             self.links.start(settings.peer_address.host, settings.peer_address.port),
             settings.peer_address,

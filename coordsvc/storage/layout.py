@@ -3,7 +3,7 @@
 ::
 
     LOCK            locked while a process uses the folder; holds its pid
-    identity.json   format version, cluster, node, salt, whether the log is begun
+    identity.json   format version, cluster, node, salt, whether the log is begun, ...
     log/            the write-ahead log
     snapshots/      the snapshots
 """
@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from coordsvc.base.errors import DiskFailed, NotNow, SetupError
-from coordsvc.base.ids import NodeId
+from coordsvc.base.ids import Millis, NodeId
 from coordsvc.storage.os_files import NO_ROOM, OsFiles
 
 FORMAT: Final = 1
@@ -61,6 +61,8 @@ class Identity:
     """Whether it began as a cluster of one, or from a backup."""
     joined: bool = False
     """Whether it began by waiting to be added to a cluster."""
+    sticky_ms: Millis = 0
+    """For how long after its end a leader's lease may count on this node's silence."""
 
     @property
     def number(self) -> int:
@@ -206,7 +208,19 @@ class DataFolder:
             SetupError: that cannot be written.
 
         """
-        noted = replace(self.identity, joined=False)
+        self._note(replace(self.identity, joined=False))
+
+    def note_sticky(self, sticky_ms: Millis) -> None:
+        """Note what the node promises to leaders from now on, if that is news.
+
+        Raises:
+            SetupError: that cannot be written.
+
+        """
+        if sticky_ms != self.identity.sticky_ms:
+            self._note(replace(self.identity, sticky_ms=sticky_ms))
+
+    def _note(self, noted: Identity) -> None:
         try:
             _settled(self.path, noted)
         except OSError as error:
@@ -378,8 +392,9 @@ def _parsed(place: Path, data: bytes) -> Identity:
             )
         case {"format": 1, "cluster": str(cluster), "node": str(node), "salt": int(salt), **more}:
             is_begun, alone = more.get("log_is_begun") is True, more.get("decides_alone")
-            joined = more.get("joined") is True
-            return Identity(cluster, node, salt, is_begun, alone is not False, joined)
+            joined, sticky = more.get("joined") is True, more.get("sticky_ms")
+            sticky_ms = sticky if isinstance(sticky, int) else 0
+            return Identity(cluster, node, salt, is_begun, alone is not False, joined, sticky_ms)
         case _:
             raise SetupError(f"{place}: cannot be read. Bring it back from a copy, or {_AFRESH}")
 
@@ -402,6 +417,7 @@ def _settled(path: Path, identity: Identity) -> None:
         "log_is_begun": identity.log_is_begun,
         "decides_alone": identity.decides_alone,
         "joined": identity.joined,
+        "sticky_ms": identity.sticky_ms,
     }
     draft = path / _DRAFT
     draft.unlink(missing_ok=True)  # it may be a link

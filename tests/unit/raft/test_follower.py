@@ -64,6 +64,14 @@ def test_a_lease_outlives_a_restart_of_who_granted_it() -> None:
     assert node.role is Role.FOLLOWER
 
 
+def test_a_restarted_sole_voter_keeps_its_promise_to_a_leader_that_was_removed() -> None:
+    node = node_of(term=1, voters=("n1",), settings=RaftSettings(lease_reads=True))
+    node.wake(999)
+    roles = [node.role]
+    node.wake(1_000)
+    assert [*roles, node.role] == [Role.FOLLOWER, Role.LEADER]
+
+
 def test_who_grants_a_pre_vote_lets_that_campaign_go_first() -> None:
     node = node_of(term=1)
     node.link_made("n3", 0)

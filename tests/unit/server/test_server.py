@@ -335,3 +335,22 @@ async def test_a_port_that_is_taken_is_the_operator_s_to_mend():
         with pytest.raises(SetupError, match=f"{advice}.*--peer-address"):
             await listening(start, address, "peer-address")
     taken.close()
+
+
+@pytest.mark.parametrize(
+    ("options", "noted_ms"), [({"lease-reads": "false"}, 0), ({"election-ms": "200"}, 200)]
+)
+async def test_a_node_keeps_a_promise_that_it_gave_under_other_settings(three, options, noted_ms):
+    """A leader that is cut off has not heard of the change, and still counts on its lease."""
+    three.flags["n1"]["lease-reads"] = "true"
+    await three.start("n1")
+    await three.stop("n1")
+    three.flags["n1"].update(options)
+    settings = resolve(flags=three.flags["n1"], environment={}).settings
+    server = three.servers["n1"] = Server(settings, SilentLogger())
+    starting = asyncio.create_task(server.start())
+    await asyncio.sleep(0.3)
+    assert not starting.done()
+    assert server.folder.identity.sticky_ms == 400, "it may be restarted once more"
+    await starting
+    assert server.folder.identity.sticky_ms == noted_ms
