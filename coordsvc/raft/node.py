@@ -435,6 +435,11 @@ class RaftNode:
         self._core.now = now
         self._core.actor.wake()
 
+    def stood_still(self, now: Millis) -> None:
+        """Give the leader the time of a heartbeat to be heard: it may have stood still too."""
+        self._core.now = now
+        self._core.hold_back()
+
     def deadline(self) -> Millis:
         """Return when `wake` is to be called next; changes with every other call."""
         return self._core.actor.deadline()

@@ -198,6 +198,7 @@ class Replica(Turning):
 
     def wake(self, now: Millis) -> None:
         """The deadline came."""
+        self._note_pause(now)
         self.raft.wake(now)
 
     def measured(self, free_bytes: int) -> None:

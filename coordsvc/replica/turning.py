@@ -23,7 +23,7 @@ from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects
 from coordsvc.replica.health import Health
 from coordsvc.replica.heirs import heir_of
-from coordsvc.replica.liveness import Liveness
+from coordsvc.replica.liveness import STOOD_STILL_MS, Liveness
 from coordsvc.replica.members import Members
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
@@ -270,7 +270,12 @@ class Turning:
 
     # ------------------------------------------------------------------ twenty times a second
 
+    def _note_pause(self, now: Millis) -> None:
+        if now > self._housekeeping_at + STOOD_STILL_MS:
+            self.raft.stood_still(now)
+
     def _housekeep(self, now: Millis, time_ms: Millis) -> None:
+        self._note_pause(now)
         if self.raft.leader is not None or now > self._housekeeping_at + 2 * HOUSEKEEPING_MS:
             self._leader_known_at = now  # who stood still could not hear of one
         self._housekeeping_at = now + HOUSEKEEPING_MS

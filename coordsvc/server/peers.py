@@ -29,7 +29,7 @@ from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.peer_tls import PeerTls
 from coordsvc.server.pulse import Pulse
 from coordsvc.server.refusals import Refusals
-from coordsvc.server.socket_options import round_trip_s, watch_over
+from coordsvc.server.socket_options import has_hung_up, round_trip_s, watch_over
 from coordsvc.server.tls import SHUTDOWN_S, taken_from
 from coordsvc_client.resolver import Resolver
 
@@ -276,6 +276,8 @@ class PeerSocket(asyncio.Protocol):
             self.abort()
         elif self._dialled is not None:
             transport.write(self._conversation.greeting(self._dialled))
+        elif has_hung_up(transport.get_extra_info("socket")):  # or it would oust a link that lives
+            self.abort()
 
     async def call(self, address: str, place: Address, tls: ssl.SSLContext | None) -> None:
         """Connect to `place` at one of its addresses; over TLS, if there is a context."""

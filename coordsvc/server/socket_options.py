@@ -1,4 +1,4 @@
-"""What the kernel is told about a connection: how long to wait for it, how much to hold of it."""
+"""What the kernel is told about a connection, and what it knows of it."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ UNREAD_BYTES: Final = 256 * limits.KIB
 # struct tcp_info of <linux/tcp.h>: eight bytes, then 32-bit numbers, of which tcpi_rtt is the 16th.
 _TCP_INFO_BYTES: Final = 104
 _TCP_INFO_RTT: Final = struct.Struct("=68xI")
+_TCP_ENDED: Final = (7, 8)  # TCP_CLOSE and TCP_CLOSE_WAIT: of tcpi_state, its first byte
 
 
 def watch_over(sock: socket.socket, *, idle_s: int, interval_s: int, probes: int) -> None:
@@ -41,12 +42,27 @@ def bound_unread(sock: socket.socket) -> None:
 
 def round_trip_s(sock: socket.socket | None) -> float | None:
     """Return how long a round trip takes, as the kernel knows; None if it does not tell."""
+    info = _tcp_info(sock)
+    if info is None:
+        return None
+    (micros,) = _TCP_INFO_RTT.unpack_from(info)
+    return float(micros) / 1e6
+
+
+def has_hung_up(sock: socket.socket | None) -> bool:
+    """Tell whether the other side is known to have closed, though its last words may be unread.
+
+    The kernel takes connections and their first words also while the process stands still.
+    """
+    info = _tcp_info(sock)
+    return info is not None and info[0] in _TCP_ENDED
+
+
+def _tcp_info(sock: socket.socket | None) -> bytes | None:
     option: int | None = getattr(socket, "TCP_INFO", None)  # Linux
     if sock is None or option is None:
         return None
     try:
-        info: bytes = sock.getsockopt(socket.IPPROTO_TCP, option, _TCP_INFO_BYTES)
+        return sock.getsockopt(socket.IPPROTO_TCP, option, _TCP_INFO_BYTES)
     except OSError:
         return None
-    (micros,) = _TCP_INFO_RTT.unpack_from(info)
-    return float(micros) / 1e6

@@ -19,8 +19,11 @@ from urllib.parse import urlsplit
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from coordsvc.base.errors import Refused
+from coordsvc.base.vocabulary import codes
 from coordsvc.server.address_book import AddressBook
 from coordsvc.server.admin.problems import Problem
+from coordsvc.server.socket_options import has_hung_up
 
 _OWN_SITES: Final = ("none", "same-origin")
 """Where a request comes from that a browser makes without an `Origin`: an image's, for one."""
@@ -156,10 +159,14 @@ def _is_private(transport: asyncio.Transport | None) -> bool:
 
 
 def changing(access: Access, handler: Handler) -> Handler:
-    """Return `handler`, reached only by those who may change something."""
+    """Return `handler`, reached only by those who may change something, and still want to."""
 
     async def guarded(request: web.Request) -> web.StreamResponse:
         await access.check(request)
+        transport = request.transport
+        if transport is None or has_hung_up(transport.get_extra_info("socket")):
+            # It may have had this done elsewhere, and a lock be somebody else's by now.
+            raise Refused(codes.TIMED_OUT, "who asked for this has hung up; nothing was done")
         return await handler(request)
 
     return guarded

@@ -1,5 +1,7 @@
 """A replica's turn: what shares one, what needs none, and the order when the leader changes."""
 
+import pytest
+
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import Heartbeat
@@ -185,3 +187,21 @@ def test_a_leader_that_is_found_again_is_no_new_one(cluster):
     assert cluster[cluster.leader].hand_over(cluster.now, follower)
     cluster.advance(500)
     assert cluster[follower].leader_changes == 2
+
+
+@pytest.mark.parametrize("timers_first", [True, False])
+@pytest.mark.parametrize(("later_ms", "elections"), [(20, 0), (500, 1)])
+def test_followers_that_stood_still_with_their_leader_wait_a_moment_for_it(
+    cluster, timers_first, later_ms, elections
+):
+    """As when a host was suspended: no heartbeat waits in their sockets."""
+    leader, followers = cluster.leader, cluster.followers
+    term = cluster[leader].raft.term
+    cluster.down.add(leader)
+    cluster.now += 5_000
+    for name in followers if timers_first else ():
+        cluster[name].wake(cluster.now)
+    cluster.advance(later_ms)
+    cluster.down.discard(leader)
+    cluster.advance(2_000)
+    assert cluster[cluster.leader].raft.term == term + elections

@@ -6,6 +6,7 @@ import errno
 import itertools
 import os
 import socket
+import sys
 import time
 
 import pytest
@@ -241,6 +242,23 @@ async def test_a_newer_link_takes_the_place_of_an_old_one_without_a_word_of_loss
     new.writer.close()
     await b.until(lambda: b.told[-1] == ("lost", "a"))
     old.writer.close()
+    await finish(b)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has hung up")
+async def test_a_call_that_was_given_up_while_the_node_stood_still_ousts_no_link(ports):
+    b = End("b", ports)
+    await b.start()
+    live = await Stranger.dial(b, "a")
+    await b.until(lambda: b.told)
+    greeting = PeerConversation(PeerIdentity("one", "a"), FakeGate("a", {"b"}), "b").greeting("b")
+    with socket.create_connection(("127.0.0.1", b.port)) as dead:  # the loop stands meanwhile
+        dead.sendall(greeting)
+    await asyncio.sleep(0.1)
+    live.say(7)
+    await b.until(lambda: len(b.told) > 1)
+    assert b.told == [("made", "a"), ("a", Heartbeat(7, 0, 0))]
+    live.writer.close()
     await finish(b)
 
 

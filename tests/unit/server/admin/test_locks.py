@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import socket
+import sys
+
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import locks
@@ -77,6 +83,16 @@ async def test_breaking_a_lock_gives_it_to_the_next(node):
     _, seen = await node.get("/v1/locks/l")
     assert [each["client"] for each in seen["holders"]] == ["two"]
     assert seen["waiters"] == []
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has hung up")
+async def test_an_order_that_was_given_up_while_the_node_stood_still_breaks_no_lock(node):
+    await node.acquire("/l", await node.open_session())
+    with socket.create_connection((node.http.host, node.http.port)) as gone:  # the loop stands
+        gone.sendall(b"POST /v1/locks/l/break HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    await asyncio.sleep(0.2)
+    _, seen = await node.get("/v1/locks/l")
+    assert len(seen["holders"]) == 1
 
 
 async def test_breaking_what_is_not_there_is_not_found(node):
