@@ -152,14 +152,13 @@ class Server:
 
     async def _keep_promise(self) -> None:
         """Stay silent for as long as a lease may count on by the settings of the last start."""
-        before_ms, sticky_ms = self.folder.identity.sticky_ms, self.replica.raft.sticky_ms
-        if before_ms > sticky_ms:  # else Raft keeps it
+        before_ms = self.folder.identity.sticky_ms
+        if before_ms > self.replica.raft.sticky_ms:  # else Raft keeps it
             self.log.info("waiting for a lease of the former settings to end", ms=before_ms)
-            await asyncio.sleep(before_ms / 1000)
-        self.folder.note_sticky(sticky_ms)
+            await asyncio.wait([self.stopped], timeout=before_ms / 1000)
 
     async def start(self) -> None:
-        """Open the doors.
+        """Open the doors, unless it is to stop before it may.
 
         Raises:
             SetupError: an address is not to be had, or the data folder cannot be written.
@@ -167,6 +166,9 @@ class Server:
         """
         settings = self.settings
         await self._keep_promise()
+        if self.stopped.done():
+            return
+        self.folder.note_sticky(self.replica.raft.sticky_ms)
         await listening(
             self.links.start(settings.peer_address.host, settings.peer_address.port),
             settings.peer_address,

@@ -208,24 +208,32 @@ class DataFolder:
             SetupError: that cannot be written.
 
         """
-        self._note(replace(self.identity, joined=False))
-
-    def note_sticky(self, sticky_ms: Millis) -> None:
-        """Note what the node promises to leaders from now on, if that is news.
-
-        Raises:
-            SetupError: that cannot be written.
-
-        """
-        if sticky_ms != self.identity.sticky_ms:
-            self._note(replace(self.identity, sticky_ms=sticky_ms))
-
-    def _note(self, noted: Identity) -> None:
+        noted = replace(self.identity, joined=False)
         try:
             _settled(self.path, noted)
         except OSError as error:
             raise _unusable(self.path, error) from error
         self.identity = noted
+
+    def note_sticky(self, sticky_ms: Millis) -> None:
+        """Note what the node promises to leaders from now on. Without room a longer promise stays.
+
+        Raises:
+            NotNow: it is longer than the one before, and cannot be written.
+
+        """
+        if sticky_ms == self.identity.sticky_ms:
+            return
+        noted = replace(self.identity, sticky_ms=sticky_ms)
+        try:
+            _settled(self.path, noted)
+            self.identity = noted
+        except OSError as error:
+            if sticky_ms > self.identity.sticky_ms:
+                raise NotNow(
+                    f"{self.path / _IDENTITY}: cannot be written: {error.strerror or error}. "
+                    "Make room on its disk, or start without lease-reads for now."
+                ) from error
 
     def close(self) -> None:
         """Release the lock."""

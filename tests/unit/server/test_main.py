@@ -16,6 +16,7 @@ from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull, SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.server import main
 from coordsvc.server.config import resolve
+from coordsvc.storage.layout import DataFolder
 from tests.certificates import authority
 
 
@@ -44,6 +45,18 @@ async def test_a_signal_ends_it_well(settings):
     loop.call_later(0.3, os.kill, os.getpid(), signal.SIGTERM)
     async with asyncio.timeout(10):
         assert await main.serve(settings, SilentLogger()) == 0
+
+
+async def test_a_signal_ends_it_while_it_waits_for_a_promise_which_is_then_still_due(settings):
+    folder = DataFolder.open(settings.data_dir, cluster=settings.cluster, node=settings.node)
+    folder.note_sticky(60_000)
+    folder.close()
+    asyncio.get_running_loop().call_later(0.3, os.kill, os.getpid(), signal.SIGTERM)
+    async with asyncio.timeout(10):
+        assert await main.serve(settings, SilentLogger()) == 0
+    folder = DataFolder.open_existing(settings.data_dir)
+    folder.close()
+    assert folder.identity.sticky_ms == 60_000
 
 
 async def test_a_fatal_error_ends_it_with_a_code_of_its_own(settings, monkeypatch):

@@ -154,6 +154,22 @@ def test_a_full_disk_does_not_keep_a_node_from_starting(path, monkeypatch):
     assert opened(path).identity == folder.identity
 
 
+def test_without_room_a_promise_can_grow_shorter_but_not_longer(path, monkeypatch):
+    def fail(*_):
+        raise OSError(28, "No space left on device")
+
+    folder = opened(path)
+    folder.note_sticky(1_000)
+    with monkeypatch.context() as patch:
+        patch.setattr("os.fsync", fail)
+        folder.note_sticky(1_000)
+        folder.note_sticky(0)
+        with pytest.raises(NotNow, match="Make room"):
+            folder.note_sticky(1_001)
+    folder.close()
+    assert opened(path).identity.sticky_ms == 1_000
+
+
 @pytest.mark.parametrize(
     ("code", "advice"), [(28, "Make room"), (13, "the right to write"), (30, "mounted for writing")]
 )
