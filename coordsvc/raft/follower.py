@@ -27,6 +27,9 @@ class Follower:
         self._sign_at: Millis = 0
         """When to give the leader the next sign of life while it is sending something large."""
         self._has_warned = False
+        self._stale_until: Millis = 0
+        """What is read until then has waited through a pause of this process."""
+        self._held_until: Millis = 0
         self.from_leader: Handlers = {
             **handles(AppendRequest, self.receive_append),
             **handles(Heartbeat, self.receive_heartbeat),
@@ -63,6 +66,14 @@ class Follower:
             core.become(Role.CANDIDATE)
         else:
             core.leader = None
+
+    def stood_still(self) -> None:
+        """Give the leader the time of a heartbeat to speak, once: it may have stood still too."""
+        core = self._core
+        self._stale_until = core.now + core.settings.heartbeat_ms
+        if core.election_deadline != self._held_until:
+            core.hold_back()
+            self._held_until = core.election_deadline
 
     def link_lost(self, peer: NodeId) -> None:
         """Doubt a leader whose link closed: ask soon whether the others lost it too."""
@@ -239,9 +250,12 @@ class Follower:
             self._acknowledge(sender, core.commit)
 
     def receive_timeout_now(self, sender: NodeId, _: TimeoutNow) -> None:
-        """Campaign at once, because the leader hands over (thesis 3.10)."""
+        """Campaign at once, because the leader hands over (thesis 3.10).
+
+        Not after a pause: it has given that up, and would only be deposed.
+        """
         core = self._core
-        if sender == core.leader and core.may_campaign():
+        if sender == core.leader and core.may_campaign() and core.now >= self._stale_until:
             core.transferring = True
             core.become(Role.CANDIDATE)
 

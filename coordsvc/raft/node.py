@@ -436,9 +436,9 @@ class RaftNode:
         self._core.actor.wake()
 
     def stood_still(self, now: Millis) -> None:
-        """Give the leader the time of a heartbeat to be heard: it may have stood still too."""
+        """Note that this process goes on after a pause."""
         self._core.now = now
-        self._core.hold_back()
+        self._follower.stood_still()
 
     def deadline(self) -> Millis:
         """Return when `wake` is to be called next; changes with every other call."""

@@ -148,6 +148,7 @@ class Replica(Turning):
             case _ if isinstance(message, messages.MembersMessage):
                 self.members.receive(peer, message, now, self._effects)
             case _:
+                self._note_pause(now)
                 self.raft.step(peer, message, now)
 
     def _on_forward(self, peer: NodeId, message: messages.Forward, now: Millis) -> None:

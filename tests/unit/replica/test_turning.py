@@ -205,3 +205,28 @@ def test_followers_that_stood_still_with_their_leader_wait_a_moment_for_it(
     cluster.down.discard(leader)
     cluster.advance(2_000)
     assert cluster[cluster.leader].raft.term == term + elections
+
+
+def test_followers_that_stand_still_again_and_again_elect_a_leader_all_the_same(cluster):
+    old = cluster.leader
+    cluster.down.add(old)
+    for _ in range(4):
+        cluster.now += 1_200
+        cluster.advance(80)
+    assert any(member.replica.leading for member in cluster.up())
+
+
+@pytest.mark.parametrize(("pause_ms", "takes_over"), [(500, True), (3_000, False)])
+def test_an_heir_that_stood_still_deposes_no_leader_that_has_given_it_up(
+    cluster, pause_ms, takes_over
+):
+    leader, heir = cluster.leader, cluster.followers[0]
+    term = cluster[leader].raft.term
+    cluster.down.add(heir)
+    assert cluster[leader].raft.transfer_to(heir, cluster.now)
+    cluster.advance(pause_ms)
+    cluster.down.discard(heir)
+    cluster.deliver()  # what has waited in its sockets
+    cluster.advance(3_000)
+    expected = (heir, term + 1) if takes_over else (leader, term)
+    assert cluster[leader].raft.regime == expected
