@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Final
 
 from coordsvc.base.errors import Refused
@@ -57,7 +58,7 @@ class Local:
                 self._driver.schedule()
                 refusal = await asker.answer
         except TimeoutError:
-            raise _late(replica, codes.TIMED_OUT, "nothing was read") from None
+            raise _late(replica, codes.TIMED_OUT, "nothing was read or done") from None
         finally:
             replica.disconnect(asker)
         if refusal is not None:
@@ -66,16 +67,22 @@ class Local:
             raise Refused(codes.BEHIND, replica.health.refusal)
         return self.replica
 
-    async def order(self, op: int, *arguments: Value) -> Applied:
+    async def order(
+        self, op: int, *arguments: Value, check: Callable[[], None] = lambda: None
+    ) -> Applied:
         """Have an operator's command carried out; return what became of it.
 
+        It leaves only when the leader has just answered, and `check` has then raised nothing: one
+        that waits in a link may take effect long after it was given up.
+
         Raises:
-            Refused: NO_QUORUM: nothing was done. OUTCOME_UNKNOWN: it may still be done.
+            Refused: OUTCOME_UNKNOWN: it may still be done. With any other code nothing was done.
 
         """
-        replica = self.replica
-        if replica.raft.leader is None:
+        if self.replica.raft.leader is None:
             raise Refused(codes.NO_QUORUM, "no leader is known here")
+        replica = await self.caught_up()
+        check()
         answer: asyncio.Future[Applied] = asyncio.get_running_loop().create_future()
         replica.administer(op, list(arguments), lambda applied: _settle(answer, applied))
         self._driver.schedule()

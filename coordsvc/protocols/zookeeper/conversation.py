@@ -22,7 +22,7 @@ from coordsvc.protocols.zookeeper.identification import Identification
 from coordsvc.protocols.zookeeper.jute import HEADER, JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.line import ALONE, IN_LINE
-from coordsvc.protocols.zookeeper.reconfiguring import begin
+from coordsvc.protocols.zookeeper.reconfiguring import Wish, begin
 from coordsvc.protocols.zookeeper.records import ConnectRequest, pack_connect_response
 from coordsvc.protocols.zookeeper.shortcuts import path_reply, plain_step, stat_reply
 from coordsvc.protocols.zookeeper.throttle import weight_of
@@ -191,7 +191,8 @@ class ZooKeeperConversation(Connection):
         elif op == numbers.SYNC:
             self._begin_sync(xid, frame)
         elif op == numbers.RECONFIG and not line.laters:
-            self._wait_for(begin(hall, xid, Reader(frame, 8), self.who, self))
+            later = Later(xid)
+            self._catch_up(later, Wish(later, frame, self.who))
         elif line.waiting:
             return self._put_off()
         elif op in ALONE:
@@ -315,9 +316,13 @@ class ZooKeeperConversation(Connection):
             self._fail_in_line(xid, numbers.MARSHALLING_ERROR)
             return
         sync = Later(xid, jute.pack_string(path))
-        self._wait_for(sync)
+        self._catch_up(sync, sync)
+
+    def _catch_up(self, later: Later, read: Later | Wish) -> None:
+        """Put `later` into line, and have `read` served when this server is up to date."""
+        self._wait_for(later)
         replica = self._replica
-        replica.read(self, 0, sync, consistency=ops.LINEARIZABLE, min_revision=0, now=replica.now)
+        replica.read(self, 0, read, consistency=ops.LINEARIZABLE, min_revision=0, now=replica.now)
 
     def _wait_for(self, later: Later) -> None:
         """Put an answer into line, or send it if it is decided and nothing is before it."""
@@ -362,5 +367,8 @@ class ZooKeeperConversation(Connection):
         if isinstance(read, Later):
             read.decide()
             self.settle(read)
+        elif isinstance(read, Wish):
+            begin(self._hall, read, self)
+            self.settle(read.later)
         elif isinstance(read, ConnectRequest) and not self._connecting.resume(self):
             self.rejected(codes.SESSION_EXPIRED, "no such session, or not its password")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import ops
@@ -38,17 +38,28 @@ class Asker(Client, Protocol):
         """Go on: this answer is decided."""
 
 
-def begin(hall: ZooKeeperHall, xid: int, reader: Reader, who: Who, asker: Asker) -> Later:
-    """Take a reconfig; if what is returned is not decided yet, `asker` hears when it is."""
-    later, raft = Later(xid), hall.replica.raft
+class Wish(NamedTuple):
+    """A reconfig that waits for a read index.
+
+    It is worked out against the members known here, and no entry checks that its session lives.
+    """
+
+    later: Later
+    frame: bytes
+    who: Who
+
+
+def begin(hall: ZooKeeperHall, wish: Wish, asker: Asker) -> None:
+    """Take a reconfig; if its answer is not decided at once, `asker` hears when it is."""
+    (later, frame, who), raft = wish, hall.replica.raft
     try:
-        change = change_of(raft.membership, _read(reader))
+        change = change_of(raft.membership, _read(Reader(frame, 8)))
     except JuteError:
         later.decide(numbers.MARSHALLING_ERROR)
-        return later
+        return
     except BadConfigError:
         later.decide(numbers.BAD_ARGUMENTS)
-        return later
+        return
     if not _may_change(hall.replica.machine.tree.nodes.get(CONFIG), who):
         later.decide(numbers.NO_AUTH)
     elif lacks_quorum(raft.membership, change):
@@ -59,7 +70,6 @@ def begin(hall: ZooKeeperHall, xid: int, reader: Reader, who: Who, asker: Asker)
         later.decide(body=_config_at(hall, hall.replica.applied))
     else:
         later.decide(numbers.BAD_VERSION)
-    return later
 
 
 def _may_change(config: Znode | None, who: Who) -> bool:

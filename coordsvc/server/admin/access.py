@@ -158,15 +158,22 @@ def _is_private(transport: asyncio.Transport | None) -> bool:
     return there[0] == here[0] or ipaddress.ip_address(there[0]).is_loopback
 
 
+def require_caller(request: web.Request) -> None:
+    """Raise Refused if who asked has hung up.
+
+    It may have had this done elsewhere since, and a lock be somebody else's by now.
+    """
+    transport = request.transport
+    if transport is None or has_hung_up(transport.get_extra_info("socket")):
+        raise Refused(codes.TIMED_OUT, "who asked for this has hung up; nothing was done")
+
+
 def changing(access: Access, handler: Handler) -> Handler:
     """Return `handler`, reached only by those who may change something, and still want to."""
 
     async def guarded(request: web.Request) -> web.StreamResponse:
         await access.check(request)
-        transport = request.transport
-        if transport is None or has_hung_up(transport.get_extra_info("socket")):
-            # It may have had this done elsewhere, and a lock be somebody else's by now.
-            raise Refused(codes.TIMED_OUT, "who asked for this has hung up; nothing was done")
+        require_caller(request)
         return await handler(request)
 
     return guarded

@@ -19,6 +19,7 @@ from coordsvc.server.admin.problems import Problem
 from coordsvc.server.admin.relay import FORWARDED, Relay
 from coordsvc.server.admin.views import Json
 from coordsvc.server.driver import monotonic_ms
+from coordsvc.server.local import Local
 from coordsvc.server.server import Server
 from coordsvc.state import versions
 
@@ -29,8 +30,9 @@ POLL_S: Final = 0.01
 class Cluster:
     """Pages about the cluster."""
 
-    def __init__(self, server: Server, access: Access, relay: Relay) -> None:
+    def __init__(self, server: Server, local: Local, access: Access, relay: Relay) -> None:
         self._server = server
+        self._local = local
         self._access = access
         self._relay = relay
 
@@ -101,6 +103,8 @@ class Cluster:
         body = await body_of(request)
         to = None if body.get("to") is None else text_in(body, "to")
         replica = self._server.replica
+        if to is not None and replica.raft.leader == to:
+            await self._local.caught_up()  # or another may lead already
         leader = replica.raft.leader
         if to is not None and to not in replica.raft.membership.voters:
             raise Problem(HTTPStatus.CONFLICT, "bad_arguments", f"{to} is not a voting member")
@@ -129,10 +133,9 @@ class Cluster:
         until = loop.time() + HAND_OVER_S
         while (raft.leader is None or replica.leading) and loop.time() < until:  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
-        if to is not None and raft.leader != to:
-            raise Refused(codes.TIMED_OUT, f"{to} did not take over; {raft.leader} leads")
-        if replica.leading:
-            raise Refused(codes.TIMED_OUT, f"nobody took over; {raft.leader} leads")
+        if replica.leading or raft.leader is None or to not in (None, raft.leader):
+            what = "nobody has taken over" if to is None else f"{to} has not taken over"
+            raise Refused(codes.OUTCOME_UNKNOWN, f"{what} so far; {raft.leader or 'nobody'} leads")
         server.log.warning("leadership handed over by an operator", to=raft.leader, by=by)
 
     def _view(self) -> Json:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -11,7 +12,7 @@ from coordsvc.base import limits, paths
 from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.server.admin import views
-from coordsvc.server.admin.access import Access, changing
+from coordsvc.server.admin.access import Access, changing, require_caller
 from coordsvc.server.admin.asking import (
     body_of,
     consistency_of,
@@ -89,7 +90,9 @@ class Locks:
         """Take a lock from all its holders; the next in the queue gets it."""
         path = path_of(request)
         note = text_in(await body_of(request), "note", "")
-        applied = await self._local.order(ops.BREAK, path, note)
+        applied = await self._local.order(
+            ops.BREAK, path, note, check=partial(require_caller, request)
+        )
         self._log.warning(
             "lock broken by an operator",
             path=path, by=request.remote, note=note, code=applied.code, holders=applied.value,

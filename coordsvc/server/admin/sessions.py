@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from http import HTTPStatus
 from typing import Final
 
@@ -12,7 +13,7 @@ from coordsvc.base.ports import Logger
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.replica import Replica
 from coordsvc.server.admin import views
-from coordsvc.server.admin.access import Access, changing
+from coordsvc.server.admin.access import Access, changing, require_caller
 from coordsvc.server.admin.asking import (
     body_of,
     consistency_of,
@@ -77,7 +78,9 @@ class Sessions:
         """End a session: its ephemerals, locks and places in queues go."""
         wanted = number_of(request.match_info["id"], "the id of a session")
         note = text_in(await body_of(request), "note", "")
-        applied = await self._local.order(ops.END_SESSION, wanted, note)
+        applied = await self._local.order(
+            ops.END_SESSION, wanted, note, check=partial(require_caller, request)
+        )
         self._log.warning(
             "session ended by an operator",
             session=wanted, by=request.remote, note=note, found=applied.value,

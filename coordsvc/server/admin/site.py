@@ -55,7 +55,7 @@ class AdminSite:
             self._health,
             self._measures,
             self._commands,
-            Cluster(server, access, self._relay),
+            Cluster(server, local, access, self._relay),
             Members(server, access),
             Sessions(local, access, server.log),
             Locks(local, access, server.log),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coordsvc.protocols.zookeeper import numbers, records
+from coordsvc.protocols.zookeeper import conversation, numbers, records
 from coordsvc.replica.messages import ReadIndexRequest
 from coordsvc.replica.turning import HOUSEKEEPING_MS
 from tests.unit.replica.callers import Door
@@ -11,6 +11,18 @@ from tests.unit.replica.callers import Door
 @pytest.fixture
 def doors(cluster):
     return {name: Door(cluster, name) for name in cluster.members}
+
+
+@pytest.fixture
+def begun(monkeypatch):
+    wishes = []
+
+    def begin(_hall, wish, _asker):
+        wishes.append(wish)
+        wish.later.decide()
+
+    monkeypatch.setattr(conversation, "begin", begin)
+    return wishes
 
 
 def everywhere(cluster, path):
@@ -331,3 +343,22 @@ def test_signs_of_life_that_went_into_a_broken_link_are_told_again(cluster, door
         cluster.heal(at, leader)
         assert session in cluster[leader].machine.sessions.by_id
     assert not caller.talk.closed
+
+
+@pytest.mark.parametrize("has_moved", [False, True])
+def test_a_reconfig_is_begun_only_if_its_session_is_still_there(cluster, doors, begun, has_moved):
+    leader, (one, two) = cluster.leader, cluster.followers
+    old = doors[one].dial()
+    old.greet()
+    cluster.settle()
+    session, password = old.welcome()
+    cluster.hold(leader, one)
+    if has_moved:
+        doors[two].dial().greet(session, password)
+    cluster.advance(200)
+    old.send(numbers.RECONFIG)
+    cluster.settle()
+    assert begun == []
+    cluster.release(leader, one)
+    cluster.advance(200)
+    assert len(begun) == (0 if has_moved else 1)

@@ -87,6 +87,7 @@ async def node(tmp_path, flags):
     server.driver.schedule()
     it = Node(server)
     await it.http.start_server()
+    it.http.server.runner.server.handler_cancellation = False  # as on a real node
     async with asyncio.timeout(10):
         # Soon after the start the leader notes where the members are, and raises the version of
         # the state: these are entries too.

@@ -62,6 +62,12 @@ def serve(driver):
     client.serve(read)  # a second answer changes nothing
 
 
+def answer(driver, applied):
+    serve(driver)
+    for *_, tell in driver.replica.orders:
+        tell(applied)
+
+
 async def test_it_returns_when_the_state_may_be_read(driver):
     driver.turn = lambda: serve(driver)
     assert await Local(driver).caught_up(ops.SEQUENTIAL, 7) is driver.replica
@@ -101,7 +107,7 @@ async def test_a_read_without_an_answer_is_given_up_and_forgotten(driver, leader
 
 async def test_an_order_returns_what_became_of_it(driver):
     applied = Applied(0, 5, codes.OK, 9, 1)
-    driver.turn = lambda: driver.replica.orders[-1][2](applied)
+    driver.turn = lambda: answer(driver, applied)
     assert await Local(driver).order(ops.BREAK, "/l", "note") is applied
     assert driver.replica.orders[0][:2] == (ops.BREAK, ["/l", "note"])
 
@@ -115,6 +121,7 @@ async def test_an_order_without_a_leader_is_not_given(driver):
 
 
 async def test_an_order_without_an_answer_may_still_be_carried_out(driver):
+    driver.turn = lambda: serve(driver)
     with pytest.raises(Refused) as refusal:
         await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "")
     assert refusal.value.code == codes.OUTCOME_UNKNOWN
@@ -133,7 +140,7 @@ async def test_an_asker_is_told_nothing_else(name, arguments):
 
 async def test_an_order_whose_outcome_is_not_known_is_told_so(driver):
     outcome = Applied(0, 1, codes.OUTCOME_UNKNOWN, 0, None)
-    driver.turn = lambda: driver.replica.orders[-1][2](outcome)
+    driver.turn = lambda: answer(driver, outcome)
     with pytest.raises(Refused) as refused:
         await Local(driver).order(ops.BREAK, "/l", "")
     assert refused.value.code == codes.OUTCOME_UNKNOWN
@@ -146,3 +153,9 @@ async def test_a_refusal_is_freed_without_the_collector(driver):
             await Local(driver).caught_up()
         driver.replica.gone.clear()
     assert "Refused" not in left
+
+
+async def test_no_order_leaves_while_the_leader_does_not_answer(driver):
+    with pytest.raises(Refused) as refused:
+        await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "")
+    assert (refused.value.code, driver.replica.orders) == (codes.TIMED_OUT, [])

@@ -37,6 +37,11 @@ def body(joining=None, leaving=None, new=None, version=-1):
     return pack_string(joining) + pack_string(leaving) + pack_string(new) + LONG.pack(version)
 
 
+def begin(guest, wish):
+    guest.send(numbers.RECONFIG, wish)
+    assert guest.hear() == []
+
+
 def test_only_a_super_user_changes_the_ensemble(house, changes):
     assert house.guest().ask(numbers.RECONFIG, body(NEW)).error == numbers.NO_AUTH
     assert changes == []
@@ -46,7 +51,7 @@ def test_a_super_user_can_give_that_right_to_others(house, root, changes):
     rules = [records.AclEntry(3, "ip", "10.0.0.7")]
     assert root.ask(numbers.SET_ACL, records.pack_set_acl(CONFIG, rules, -1)).error == 0
     assert house.guest().ask(numbers.RECONFIG, body(NEW)).error == numbers.NO_AUTH
-    house.guest("10.0.0.7:9").send(numbers.RECONFIG, body(NEW))
+    begin(house.guest("10.0.0.7:9"), body(NEW))
     assert len(changes) == 1
 
 
@@ -57,7 +62,7 @@ def test_to_have_made_the_node_before_it_was_planted_gives_no_right(house, root,
     assert guest.get(CONFIG).reader.read_buffer() == b"server.1=..."
     guest.send(numbers.RECONFIG, body(NEW))
     assert [answer.error for answer in guest.hear()] == [numbers.NO_AUTH]
-    root.send(numbers.RECONFIG, body(NEW))
+    begin(root, body(NEW))
     assert len(changes) == 1
 
 
@@ -88,13 +93,13 @@ def test_a_server_that_is_removed_answers_without_waiting_for_the_commit(
 ):
     monkeypatch.setattr(reconfiguring, "change_of", lambda *_: MembersChange(remove=("a",)))
     monkeypatch.setattr(reconfiguring, "lacks_quorum", lambda *_: False)
-    root.send(numbers.RECONFIG, body(leaving="1"))
+    begin(root, body(leaving="1"))
     changes[0][1](MembersOutcome(None, "", house.replica.applied + 1))
     assert [made.error for made in root.hear()] == [0]
 
 
 def test_a_change_is_answered_also_when_the_node_that_tells_of_it_has_gone(house, root, changes):
-    root.send(numbers.RECONFIG, body(NEW))
+    begin(root, body(NEW))
     del house.replica.machine.tree.nodes[CONFIG]  # a native client made it, with a TTL
     changes[0][1](MembersOutcome(None, "", 1))
     (made,) = root.hear()
@@ -111,7 +116,7 @@ def test_a_change_is_answered_also_when_the_node_that_tells_of_it_has_gone(house
     ],
 )
 def test_a_refusal_has_the_error_that_fits(root, changes, fault, error):
-    root.send(numbers.RECONFIG, body(NEW))
+    begin(root, body(NEW))
     changes[0][1](MembersOutcome(fault, "no", 1))
     (answer,) = root.hear()
     assert answer.error == error
@@ -133,7 +138,7 @@ def test_who_is_there_already_needs_no_change(house, root, changes):
 
 
 def test_a_client_that_is_gone_is_not_answered(root, changes):
-    root.send(numbers.RECONFIG, body(NEW))
+    begin(root, body(NEW))
     root.talk.lost()
     changes[0][1](MembersOutcome(None, "", 1))
     assert root.hear() == []

@@ -98,7 +98,6 @@ async def test_a_snapshot_that_takes_for_ever_is_given_up(node, monkeypatch):
 @pytest.mark.parametrize("hangs_up", [False, True])
 async def test_a_client_that_takes_nothing_is_given_up(node, monkeypatch, caplog, hangs_up):
     monkeypatch.setattr(module, "STALL_S", 60 if hangs_up else 0.1)
-    node.http.server.runner.server.handler_cancellation = False  # as on a real node
     send, given_up = module._send, asyncio.Event()
 
     async def watched(*arguments):

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import sys
 
 import pytest
 
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import locks
+from coordsvc.server.local import Local
 
 
 async def test_a_lock_is_shown_with_holder_and_queue_in_order(node):
@@ -85,12 +85,23 @@ async def test_breaking_a_lock_gives_it_to_the_next(node):
     assert seen["waiters"] == []
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has hung up")
-async def test_an_order_that_was_given_up_while_the_node_stood_still_breaks_no_lock(node):
-    await node.acquire("/l", await node.open_session())
-    with socket.create_connection((node.http.host, node.http.port)) as gone:  # the loop stands
-        gone.sendall(b"POST /v1/locks/l/break HTTP/1.1\r\nHost: localhost\r\n\r\n")
-    await asyncio.sleep(0.2)
+@pytest.mark.parametrize("order", ["break", "end"])
+async def test_an_order_that_was_given_up_while_the_leader_was_awaited_is_not_sent(
+    node, monkeypatch, order
+):
+    async def slowly(local, *arguments):
+        await asyncio.sleep(0.3)
+        return await caught_up(local, *arguments)
+
+    session = await node.open_session()
+    await node.acquire("/l", session)
+    caught_up = Local.caught_up
+    monkeypatch.setattr(Local, "caught_up", slowly)
+    what = "POST /v1/locks/l/break" if order == "break" else f"DELETE /v1/sessions/{session}"
+    with socket.create_connection((node.http.host, node.http.port)) as gone:
+        gone.sendall(f"{what} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        await asyncio.sleep(0.1)
+    await asyncio.sleep(0.3)
     _, seen = await node.get("/v1/locks/l")
     assert len(seen["holders"]) == 1
 
