@@ -5,6 +5,7 @@ from __future__ import annotations
 from coordsvc.base.ids import Millis, NodeId
 from coordsvc.raft.core import Core
 from coordsvc.raft.progress import Progress
+from coordsvc.raft.quorum import Verdict
 
 
 class CheckQuorum:
@@ -19,13 +20,17 @@ class CheckQuorum:
         self._busy_ms: Millis = 0
         """For how long since then this node was too busy to listen."""
 
-    def owed_from(self, followers: dict[NodeId, Progress]) -> Millis:
-        """Return since when the answers of a quorum have been due; -1 if they have come."""
+    def owed_from(self, asked_ms: Millis) -> Millis:
+        """Return since when the answers of a quorum have been due; -1 if they have come.
+
+        It counts from `asked_ms`, when the last answers were asked for: they may have been long on
+        their way, and say nothing of that time.
+        """
         core = self._core
-        heard = {peer: progress.heard_ms for peer, progress in followers.items()}
-        heard[core.me] = core.now
-        due = core.members.quorum.reached(heard) + core.settings.heartbeat_ms
-        return due if due < core.now else -1
+        due = asked_ms + core.settings.heartbeat_ms
+        if due >= core.now or core.members.quorum.verdict({core.me: True}) is Verdict.WON:
+            return -1
+        return due
 
     def is_lost(self, followers: dict[NodeId, Progress], due: Millis) -> bool:
         """Tell whether no quorum was there for an election timeout, were it with part of a message.

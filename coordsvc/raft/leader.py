@@ -64,6 +64,8 @@ class Leader:
         """Where this term begins in the log; entries before it do not commit by counting."""
         self._term_durable = False
         """That we entered this term is on disk. It always is if others voted for us."""
+        self._led_ms: Millis = 0
+        """When this term's leadership began."""
         self._heartbeat_at: Millis = 0
         self._news_at: Millis = 0
         """When to tell those who do not know it of the commit; 0: everybody knows."""
@@ -83,7 +85,7 @@ class Leader:
     def enter(self) -> None:
         """Begin the term with an entry of it, so that what came before can commit (3.6.2)."""
         core = self._core
-        core.leader = core.me
+        core.leader, self._led_ms = core.me, core.now
         self.followers = {}
         self.handover = None
         self._asked_to_run = False
@@ -126,7 +128,8 @@ class Leader:
 
     def owed_from(self) -> Millis:
         """Return since when the answers of a quorum have been due; -1 if they have come."""
-        return self._check_quorum.owed_from(self.followers)
+        confirmed_ms = self._reads.confirmed_ms
+        return self._check_quorum.owed_from(self._led_ms if confirmed_ms is None else confirmed_ms)
 
     # Proposals.
 

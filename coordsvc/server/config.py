@@ -238,6 +238,11 @@ def _contradictions(settings: Settings) -> Iterator[str]:
     least, most = settings.zookeeper_timeout_min_ms, settings.zookeeper_timeout_max_ms
     if least > most:
         yield f"zookeeper-timeout-min-ms {least} is above zookeeper-timeout-max-ms {most}"
+    if least < 3 * settings.heartbeat_ms:
+        yield (
+            f"zookeeper-timeout-min-ms {least} must be at least three times heartbeat-ms "
+            f"{settings.heartbeat_ms}, or a leader that is cut off keeps sessions that are over"
+        )
     yield from _address_faults(settings)
     yield from _tls_faults(settings)
 

@@ -12,13 +12,21 @@ def test_a_quorum_owes_answers_when_its_last_is_older_than_a_heartbeat() -> None
     node = leader()
     assert node.quorum_owes_from(LATE + 100) == -1
     assert node.quorum_owes_from(LATE + 101) == LATE + 100
-    node.step("n2", HeartbeatReply(1, 0), LATE + 150)
+    node.wake(LATE + 150)
+    node.step("n2", HeartbeatReply(1, 2), LATE + 150)
     assert node.quorum_owes_from(LATE + 250) == -1
     alone = node_of(voters=("n1",))
     assert alone.quorum_owes_from(LATE) == -1, "it does not lead"
     alone.wake(LATE)
     assert alone.role is Role.LEADER
     assert alone.quorum_owes_from(9 * LATE) == -1
+
+
+def test_answers_that_were_long_on_their_way_speak_of_when_they_were_asked_for() -> None:
+    node = leader()
+    node.wake(LATE + 100)
+    node.step("n2", HeartbeatReply(1, 2), LATE + 900)
+    assert node.quorum_owes_from(LATE + 900) == LATE + 200
 
 
 def test_a_leader_that_was_busy_for_long_listens_before_it_steps_down() -> None:

@@ -205,6 +205,12 @@ def test_a_node_is_one_of_the_members():
     assert fault == "node n3 is not among the members n1, n2: set node or members"
 
 
+def test_a_zookeeper_session_outlasts_several_heartbeats():
+    (fault,) = faults(flags={"heartbeat-ms": "1334", "election-ms": "9000"})
+    assert fault.startswith("zookeeper-timeout-min-ms 4000 must be at least three times")
+    assert settings(heartbeat_ms="1333", election_ms="9000").heartbeat_ms == 1_333
+
+
 def test_an_election_waits_for_several_heartbeats():
     (fault,) = faults(flags={"heartbeat-ms": "100", "election-ms": "299"})
     assert "three times" in fault
