@@ -28,6 +28,16 @@ class ClusterTime:
         self._read_at = now
         self._applied_ms: Millis = 0
 
+    def known_ms(self) -> Millis:
+        """Return the time when it was last read; -1 while it comes of the wall clock alone."""
+        return self._ms if self._found_ms < 0 else -1
+
+    def told(self, now: Millis, time_ms: Millis, applied_ms: Millis) -> None:
+        """Take the `known_ms` of another member, if we have only the wall clock."""
+        if self._found_ms >= 0 and time_ms >= 0:
+            self._ms, self._read_at, self._found_ms = time_ms, now, -1
+            self._applied_ms = applied_ms  # of the life before: it tells no time
+
     def lead(self, now: Millis, logged_ms: Millis) -> None:
         """Begin to lead with a log of which the last stamp is `logged_ms`.
 

@@ -9,6 +9,7 @@ this replica that is behind.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -41,6 +42,8 @@ class Greeting:
     """Members in its latest membership whose data folder no leader has met yet."""
     sticky_ms: Millis = 0
     """For how long a leader's lease may count on it."""
+    time_ms: Millis = -1
+    """Its cluster time; -1 if it knows none."""
 
     @property
     def is_empty(self) -> bool:
@@ -56,7 +59,7 @@ class Greeting:
 class Gate:
     """Decides about links, by the membership in force."""
 
-    __slots__ = ("_best", "_dismisser", "_linked", "_log", "_own", "_raft", "dismissal")
+    __slots__ = ("_best", "_dismisser", "_linked", "_log", "_own", "_raft", "dismissal", "time_ms")
 
     def __init__(self, own: MemberInfo, raft: RaftNode, log: Logger) -> None:
         self._own = own
@@ -70,12 +73,15 @@ class Gate:
         """What the sender of `dismissal` knew."""
         self.dismissal: Dismissal | None = None
         """Why this replica was turned away, if it was."""
+        self.time_ms: Callable[[], Millis] = lambda: -1
+        """What it tells of the cluster time."""
 
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""
         membership = self._raft.membership
         unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
-        return Greeting(self._own, self._knowledge(), tuple(unmet), self._raft.sticky_ms)
+        sticky_ms = self._raft.sticky_ms
+        return Greeting(self._own, self._knowledge(), tuple(unmet), sticky_ms, self.time_ms())
 
     def _knowledge(self) -> Knowledge:
         raft = self._raft

@@ -9,13 +9,14 @@ from __future__ import annotations
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, SnapshotMeta
+from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, Message, SnapshotMeta
 from coordsvc.replica import messages
 from coordsvc.replica.changes import MembersChange
 from coordsvc.replica.codec import internal_command
 from coordsvc.replica.desk import Answer
 from coordsvc.replica.effects import LogReset, ReadSnapshot, Restored, StoreChunk
 from coordsvc.replica.gate import Greeting
+from coordsvc.replica.liveness import STOOD_STILL_MS
 from coordsvc.replica.members import MembersAnswer
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
@@ -148,8 +149,12 @@ class Replica(Turning):
             case _ if isinstance(message, messages.MembersMessage):
                 self.members.receive(peer, message, now, self._effects)
             case _:
-                self._note_pause(now)
-                self.raft.step(peer, message, now)
+                self._on_raft(peer, message, now)
+
+    def _on_raft(self, peer: NodeId, message: Message, now: Millis) -> None:
+        if now > self._housekeeping_at + STOOD_STILL_MS:  # it comes before the next turn
+            self.raft.stood_still(now)
+        self.raft.step(peer, message, now)
 
     def _on_forward(self, peer: NodeId, message: messages.Forward, now: Millis) -> None:
         self._follow_leadership(now)
@@ -166,6 +171,7 @@ class Replica(Turning):
         self.members.link_made(peer, greeting)
         if greeting is not None:
             self.raft.told_sticky(peer, greeting.sticky_ms)
+            self.cluster_time.told(now, greeting.time_ms, self.machine.time_ms)
         self.snapshots.stop_sending(peer, now)  # what was on its way on an older link is lost
         is_empty = greeting is not None and greeting.is_empty
         self.health.link_made(peer, self._effects, is_empty=is_empty)
@@ -199,7 +205,8 @@ class Replica(Turning):
 
     def wake(self, now: Millis) -> None:
         """The deadline came."""
-        self._note_pause(now)
+        if now > self._housekeeping_at + STOOD_STILL_MS:  # it comes before the next turn
+            self.raft.stood_still(now)
         self.raft.wake(now)
 
     def measured(self, free_bytes: int) -> None:

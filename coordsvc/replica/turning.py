@@ -95,6 +95,7 @@ class Turning:
         self._regime: tuple[NodeId | None, Term] = (None, recovered.raft.hard_state.term)
         self._leader_known_at = self._housekeeping_at = now
         self.cluster_time = ClusterTime(now, self.raft.last_stamp_ms)
+        self.members.gate.time_ms = self.cluster_time.known_ms
         self._wall_ms: Millis = 0
         self._lacking = False  # a follower lacks more than one message carries: the next turn's
         self._log_may_be_long = True  # looked at 20 times a second, and after many entries
@@ -270,12 +271,9 @@ class Turning:
 
     # ------------------------------------------------------------------ twenty times a second
 
-    def _note_pause(self, now: Millis) -> None:
+    def _housekeep(self, now: Millis, time_ms: Millis) -> None:
         if now > self._housekeeping_at + STOOD_STILL_MS:
             self.raft.stood_still(now)
-
-    def _housekeep(self, now: Millis, time_ms: Millis) -> None:
-        self._note_pause(now)
         if self.raft.leader is not None or now > self._housekeeping_at + 2 * HOUSEKEEPING_MS:
             self._leader_known_at = now  # who stood still could not hear of one
         self._housekeeping_at = now + HOUSEKEEPING_MS

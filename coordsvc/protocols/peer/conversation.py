@@ -106,7 +106,7 @@ class PeerConversation:
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, knows.index]
         more = [said.unmet, said.sticky_ms, knows.committed, knows.last_term, knows.folders]
-        body: bytes = msgpack.packb([*fields, *more, True])
+        body: bytes = msgpack.packb([*fields, *more, True, said.time_ms])
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
@@ -217,4 +217,5 @@ def _greeting_of(info: MemberInfo, index: Index, more: list[object]) -> Greeting
             knowledge = Knowledge(index, committed, last_term, numbers)
         case _:
             knowledge = Knowledge(index)
-    return Greeting(info, knowledge, unmet, sticky_ms)
+    time_ms = more[6] if len(more) > 6 and isinstance(more[6], int) else -1
+    return Greeting(info, knowledge, unmet, sticky_ms, time_ms)

@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coordsvc.base.vocabulary import ops
 from coordsvc.replica.cluster_time import DRAWN_PER_MILLE, ClusterTime
 from tests.unit.replica.conftest import WALL, Cluster
 
@@ -13,6 +14,12 @@ HOUR = 3_600_000
 def test_it_begins_with_the_wall_clock_or_where_the_log_ends():
     assert ClusterTime(now=0).read(10, 1_000, 0, leads=False) == 1_000
     assert ClusterTime(now=0).read(10, 1_000, 90_000, leads=False) == 90_000
+
+
+def test_what_comes_of_the_wall_clock_alone_is_not_told_to_others():
+    time = ClusterTime(now=0)
+    time.read(10, 1_000, 0, leads=False)
+    assert time.known_ms() == -1
 
 
 def test_it_follows_a_wall_clock_that_goes_on_evenly():
@@ -80,8 +87,37 @@ def test_a_member_that_is_handed_the_lead_as_it_starts_does_not_bring_its_calend
     assert abs(cluster[heir].raft.last_stamp_ms - WALL - cluster.now) < 100
 
 
+def test_nor_does_a_leader_that_is_restarted_and_elected_again():
+    cluster = Cluster(known=True)
+    leader, (witness, third) = cluster.leader, cluster.followers
+    cluster.advance(1_000)
+    cluster.stop(third)
+    cluster.hold(leader, witness)
+    cluster[leader].administer(ops.TICK, [], lambda _: None)  # so that only it can be elected
+    cluster.settle()
+    cluster.queues[leader, witness].clear()
+    cluster.stop(leader)
+    cluster.release(leader, witness)
+    cluster.advance(5_000)
+    cluster.members[leader].wall_skew_ms = HOUR
+    cluster.start(leader)
+    cluster.elect()
+    assert cluster.leader == leader
+    cluster.client(leader)
+    assert abs(cluster[leader].raft.last_stamp_ms - WALL - cluster.now) < 200
+
+
+def test_what_another_tells_is_taken_only_for_want_of_better_and_outlasts_old_stamps():
+    time = ClusterTime(now=0, logged_ms=80_000)
+    time.told(0, -1, 70_000)
+    assert time.known_ms() == -1
+    time.told(10, 90_000, 70_000)
+    time.told(10, HOUR, 70_000)
+    assert time.read(20, 90_010, 70_000, leads=False) == time.known_ms() == 90_010
+
+
 def test_after_all_were_down_the_time_is_that_of_the_calendar():
-    cluster = Cluster()
+    cluster = Cluster(known=True)
     for name in "abc":
         cluster.stop(name)
     cluster.now += HOUR
