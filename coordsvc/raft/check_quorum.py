@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from coordsvc.base.ids import Millis, NodeId
-from coordsvc.raft.core import Core
+from coordsvc.raft.core import NEVER, Core
 from coordsvc.raft.progress import Progress
-from coordsvc.raft.quorum import Verdict
+
+LATE_PERCENT: Final = 60
+"""Less than all, as rounds wait behind large appends. Enough for clients to be sent away in time:
+that is after a third of their timeout by this count, and a heartbeat takes a third at most."""
 
 
 class CheckQuorum:
@@ -20,17 +25,22 @@ class CheckQuorum:
         self._busy_ms: Millis = 0
         """For how long since then this node was too busy to listen."""
 
-    def owed_from(self, asked_ms: Millis) -> Millis:
+    def owed_from(self, followers: dict[NodeId, Progress], asked_ms: Millis) -> Millis:
         """Return since when the answers of a quorum have been due; -1 if they have come.
 
-        It counts from `asked_ms`, when the last answers were asked for: they may have been long on
-        their way, and say nothing of that time.
+        `asked_ms` is when the last round was sent that it has answered. Answers that keep coming
+        may be long on their way, and say nothing of the time since: a share of that counts too.
         """
         core = self._core
-        due = asked_ms + core.settings.heartbeat_ms
-        if due >= core.now or core.members.quorum.verdict({core.me: True}) is Verdict.WON:
+        now, pause_ms = core.now, core.settings.heartbeat_ms
+        heard = {peer: progress.heard_ms for peer, progress in followers.items()}
+        heard[core.me] = NEVER
+        heard_ms = core.members.quorum.reached(heard)
+        if heard_ms == NEVER:  # this node is a quorum
             return -1
-        return due
+        unproved_ms = (now - asked_ms - pause_ms) * LATE_PERCENT // 100
+        due = min(heard_ms + pause_ms, now - unproved_ms)
+        return due if due < now else -1
 
     def is_lost(self, followers: dict[NodeId, Progress], due: Millis) -> bool:
         """Tell whether no quorum was there for an election timeout, were it with part of a message.

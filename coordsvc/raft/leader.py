@@ -49,6 +49,8 @@ class Handover:
 
     target: NodeId
     until: Millis
+    is_asked: bool = False
+    """Whether it has the whole log, and was told to run."""
 
 
 class Leader:
@@ -125,11 +127,14 @@ class Leader:
             core.follow(core.term, None)
             return
         self._beat()
+        if self.handover and self.handover.is_asked:  # it may have taken that for stale
+            self._lane().append((self.handover.target, TimeoutNow(core.term)))
 
     def owed_from(self) -> Millis:
         """Return since when the answers of a quorum have been due; -1 if they have come."""
         confirmed_ms = self._reads.confirmed_ms
-        return self._check_quorum.owed_from(self._led_ms if confirmed_ms is None else confirmed_ms)
+        asked_ms = self._led_ms if confirmed_ms is None else confirmed_ms
+        return self._check_quorum.owed_from(self.followers, asked_ms)
 
     # Proposals.
 
@@ -281,7 +286,7 @@ class Leader:
         core = self._core
         if progress.match == core.log.last_index:
             # Its time begins anew: an entry appended while it runs would cost it the election.
-            self.handover = Handover(target, core.now + core.settings.election_ms)
+            self.handover = Handover(target, core.now + core.settings.election_ms, is_asked=True)
             self._asked_to_run = True
             self._lane().append((target, TimeoutNow(core.term)))
 

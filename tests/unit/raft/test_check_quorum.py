@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coordsvc.raft.messages import Heartbeat, HeartbeatReply
 from coordsvc.raft.node import Role
+from coordsvc.replica.desk import DOUBT_SHARE
 from tests.scripts.raft_single import LATE, node_of, sent
 from tests.unit.raft.test_leader import leader
 
@@ -22,11 +25,17 @@ def test_a_quorum_owes_answers_when_its_last_is_older_than_a_heartbeat() -> None
     assert alone.quorum_owes_from(9 * LATE) == -1
 
 
-def test_answers_that_were_long_on_their_way_speak_of_when_they_were_asked_for() -> None:
+@pytest.mark.parametrize(("delay_ms", "is_kept"), [(1_700, True), (2_500, False)])
+def test_late_answers_keep_a_session_of_4_s_behind_two_large_appends_but_not_until_its_end(
+    delay_ms: int, is_kept: bool
+) -> None:
     node = leader()
     node.wake(LATE + 100)
-    node.step("n2", HeartbeatReply(1, 2), LATE + 900)
-    assert node.quorum_owes_from(LATE + 900) == LATE + 200
+    now = LATE + 100 + delay_ms
+    node.step("n2", HeartbeatReply(1, 2), now)
+    owed_from = node.quorum_owes_from(now)
+    assert owed_from > 0
+    assert (now - owed_from <= 4_000 // DOUBT_SHARE) == is_kept
 
 
 def test_a_leader_that_was_busy_for_long_listens_before_it_steps_down() -> None:

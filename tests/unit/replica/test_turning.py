@@ -216,6 +216,17 @@ def test_followers_that_stand_still_again_and_again_elect_a_leader_all_the_same(
     assert any(member.replica.leading for member in cluster.up())
 
 
+def test_an_heir_that_has_just_gone_on_takes_a_new_hand_over_up(cluster):
+    leader, heir = cluster.leader, cluster.followers[0]
+    cluster.down.add(heir)
+    cluster.advance(1_500)
+    cluster.down.discard(heir)
+    cluster.advance(30)
+    assert cluster[leader].raft.transfer_to(heir, cluster.now)
+    cluster.advance(300)
+    assert cluster.leader == heir
+
+
 @pytest.mark.parametrize(("pause_ms", "takes_over"), [(500, True), (3_000, False)])
 def test_an_heir_that_stood_still_deposes_no_leader_that_has_given_it_up(
     cluster, pause_ms, takes_over
