@@ -131,7 +131,7 @@ ZOOKEEPER_TIMEOUT_MIN_MS: Final = Option(
     "zookeeper-timeout-min-ms",
     kinds.millis(limits.SESSION_TIMEOUT_MS_MIN, limits.SESSION_TIMEOUT_MS_MAX),
     "4000",
-    "Shortest session timeout a ZooKeeper client is given.",
+    "Shortest session timeout a ZooKeeper client is given; at least three times heartbeat-ms.",
 )
 ZOOKEEPER_TIMEOUT_MAX_MS: Final = Option(
     "zookeeper-timeout-max-ms",

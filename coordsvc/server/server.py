@@ -250,11 +250,11 @@ class Server:
         self.driver.schedule()
         while self.replica.leading and loop.time() < until:  # noqa: ASYNC110 - no event tells
             await asyncio.sleep(0.01)
-        if self.replica.leading:
+        heir = self.replica.raft.leader or self.replica.raft.vote  # it may still count its votes
+        if heir in (None, self.replica.node):
             self.log.warning("nobody took leadership over: the others will elect one")
         else:
-            raft = self.replica.raft  # the heir may still be counting its votes
-            self.log.info("leadership handed over", to=raft.leader or raft.vote)
+            self.log.info("leadership handed over", to=heir)
 
 
 async def listening(start: Coroutine[None, None, None], address: Address, option: str) -> None:

@@ -182,11 +182,16 @@ async def test_a_node_that_stops_has_only_so_long_for_its_goodbyes(one, monkeypa
     caller.close()
 
 
-async def test_a_leader_that_nobody_took_over_from_says_so(three, monkeypatch):
+@pytest.mark.parametrize("steps_down", [False, True])
+async def test_a_leader_that_nobody_took_over_from_says_so(three, monkeypatch, steps_down):
+    def hand_over(replica, _now):
+        replica.raft.passive = steps_down
+        return True
+
     leader = await three.start_all()
     leader.log = log = Listening()
     monkeypatch.setattr("coordsvc.server.server.HAND_OVER_S", 0)
-    monkeypatch.setattr(type(leader.replica), "hand_over", lambda *_: True)
+    monkeypatch.setattr(type(leader.replica), "hand_over", hand_over)
     await three.stop(leader.settings.node)
     assert log.warnings == [("nobody took leadership over: the others will elect one", {})]
     assert not log.infos
