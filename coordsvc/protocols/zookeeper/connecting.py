@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from coordsvc.base.ids import Millis, SessionId
 from coordsvc.base.vocabulary import ops
 from coordsvc.protocols.zookeeper import readonly
@@ -14,19 +16,29 @@ from coordsvc.protocols.zookeeper.records import (
     pack_connect_response,
     read_connect_request,
 )
+from coordsvc.replica.desk import DOUBT_SHARE
 from coordsvc.replica.ports import Client
 from coordsvc.state.sessions import ZOOKEEPER_CLIENT
+
+
+@dataclass(frozen=True, slots=True)
+class Welcome:
+    """The answer to a first frame, while it waits for the leader's word."""
+
+    frame: bytes
 
 
 class Connecting:
     """What one client asked for when it came, and how it gets that."""
 
-    __slots__ = ("_address", "_hall", "_request", "timeout_ms")
+    __slots__ = ("_address", "_hall", "_request", "_sure_until", "timeout_ms")
 
     def __init__(self, hall: ZooKeeperHall, address: str) -> None:
         self._hall = hall
         self._address = address
         self._request: ConnectRequest | None = None
+        self._sure_until: Millis | None = None
+        """Up to when the leader cannot have given up a session that is being taken over."""
         self.timeout_ms: Millis = 0
         """Of the session: as asked for, within the bounds of this server."""
 
@@ -81,6 +93,7 @@ class Connecting:
             return False
         # Else it could lapse while this is on its way into the log: behind the welcome.
         replica.touch(known.id, replica.now)
+        self._sure_until = replica.now + known.timeout_ms // DOUBT_SHARE
         replica.enter(
             talk,
             ops.ATTACH_SESSION,
@@ -92,9 +105,20 @@ class Connecting:
         )
         return True
 
-    def welcome(self, session: SessionId, password: bytes) -> bytes:
-        """Return the answer to the first frame: the session stands."""
-        return self._answer(self.timeout_ms, session, password)
+    def welcome(self, talk: Client, password: bytes) -> bytes | None:
+        """Return the answer to the first frame: the session of `talk` stands.
+
+        None if it took so long to take it over that its expiry may follow in the log: the client
+        would believe in it for a share of its new timeout, which may be far longer than the old.
+        Then `talk` is served `Welcome` once the leader has confirmed the session.
+        """
+        replica = self._hall.replica
+        answer = self._answer(self.timeout_ms, talk.session, password)
+        if self._sure_until is None or replica.now <= self._sure_until:
+            return answer
+        late = Welcome(answer)
+        replica.read(talk, 0, late, consistency=ops.LINEARIZABLE, min_revision=0, now=replica.now)
+        return None
 
     def refusal(self) -> bytes:
         """Return the answer that tells that the session is no more."""

@@ -15,6 +15,7 @@ from coordsvc.base.ids import Millis, Serial, SessionId
 from coordsvc.base.vocabulary import FrameError, FrameSplitter, codes, ops
 from coordsvc.protocols.zookeeper import jute, numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, failure, reply
+from coordsvc.protocols.zookeeper.connecting import Welcome
 from coordsvc.protocols.zookeeper.connection import ATTACHING, CLOSED, CONNECTING, OPEN, Connection
 from coordsvc.protocols.zookeeper.crowding import waits_for_room
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall, error_of
@@ -348,16 +349,21 @@ class ZooKeeperConversation(Connection):
 
     def welcomed(self, session: SessionId, password: bytes, timeout_ms: Millis) -> None:
         """Answer the first frame, and take up what came behind it."""
-        if self._stage == ATTACHING and self._connecting.has_seen_more:
-            self._close()  # the cluster was set back, and the end of this log was lost
         if self._stage != ATTACHING:
             return
-        self._stage = OPEN
         self.session = session
+        if self._connecting.has_seen_more:
+            self._close()  # the cluster was set back, and the end of this log was lost
+            return
         self._prefix = command_prefix(session)
         self._serial = self._replica.machine.sessions.by_id[session].replies.last_serial
         self._connecting.timeout_ms = timeout_ms
-        self._send(self._connecting.welcome(session, password))
+        if (answer := self._connecting.welcome(self, password)) is not None:
+            self._open(answer)
+
+    def _open(self, answer: bytes) -> None:
+        self._stage = OPEN
+        self._send(answer)
         self._take_held()
 
     def serve(self, read: object) -> None:
@@ -370,5 +376,7 @@ class ZooKeeperConversation(Connection):
         elif isinstance(read, Wish):
             begin(self._hall, read, self)
             self.settle(read.later)
+        elif isinstance(read, Welcome):
+            self._open(read.frame)
         elif isinstance(read, ConnectRequest) and not self._connecting.resume(self):
             self.rejected(codes.SESSION_EXPIRED, "no such session, or not its password")

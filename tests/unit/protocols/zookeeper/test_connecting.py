@@ -3,7 +3,7 @@
 import pytest
 
 from coordsvc.protocols.zookeeper import numbers, records
-from coordsvc.protocols.zookeeper.jute import pack_frame
+from coordsvc.protocols.zookeeper.jute import Reader, pack_frame
 from tests.unit.protocols.zookeeper.conftest import Guest
 from tests.unit.replica.conftest import PASSWORD, FakeClient
 
@@ -66,6 +66,7 @@ def test_but_not_if_that_never_comes_to_be_applied(house, stranger, monkeypatch)
     assert not stranger.talk.closed
     assert stranger.frames() == []
     assert stranger.talk.closed
+    assert not house.replica.desk.attached
 
 
 @pytest.mark.parametrize("frame", [b"", b"\0" * 9])
@@ -138,3 +139,40 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
     for password, due in ((bytes(16), []), (old.password, [old.session])):
         Guest(house).greet(session=old.session, password=password)
         assert touched == due
+
+
+def taken_over_slowly(house, ms):
+    """Return who takes a session of 4 s over with one of 40, while the disk needs so long."""
+    old, again = house.guest(timeout=4_000), Guest(house)
+    again.greet(session=old.session, password=old.password, timeout=40_000)
+    replica, writes = house.replica, 0
+    for _ in range(ms // 50):
+        house.now += 50
+        replica.wake(house.now)
+        writes += len(replica.take_effects(house.now, house.now).writes)
+        replica.catch_up(house.now)
+    assert writes
+    replica.persisted(house.now)
+    writes += len(replica.take_effects(house.now, house.now).writes) - 1
+    replica.catch_up(house.now)
+    assert house.machine.sessions.by_id[old.session].timeout_ms == 40_000
+    told_at_once = again.sent()
+    for _ in range(writes):
+        replica.persisted(house.now)
+    return again, told_at_once
+
+
+def test_a_session_that_lapses_while_it_is_taken_over_is_never_said_to_stand(house):
+    again, told_at_once = taken_over_slowly(house, 5_000)
+    assert told_at_once == []
+    assert again.frames() in ([], [GONE])
+    assert again.talk.closed
+
+
+@pytest.mark.parametrize(("ms", "waits"), [(1_000, False), (2_000, True)])
+def test_one_that_is_taken_over_slowly_is_confirmed_first(house, ms, waits):
+    again, told_at_once = taken_over_slowly(house, ms)
+    assert bool(told_at_once) != waits
+    (frame,) = told_at_once + again.frames()
+    assert records.read_connect_response(Reader(frame)).timeout_ms == 40_000
+    assert again.create("/a").error == 0
