@@ -435,8 +435,19 @@ class TreeClient(SessionClient):
             raise
         return True
 
-    async def break_lock(self, path: str, *, note: str, timeout: Seconds | None = None) -> int:
-        """Take a lock from its holders; return how many lost it. The service keeps the note."""
-        args = (self.chroot.inner(path), note)
-        _, value = await self.request(ops.BREAK, args, path=path, timeout=timeout)
+    async def break_lock(
+        self, path: str, *, note: str, token: int | None = None, timeout: Seconds | None = None
+    ) -> int:
+        """Take a lock from its holders; return how many lost it. The service keeps the note.
+
+        Name the `token` of the holder that you mean: the lock may have passed on since you looked.
+
+        Raises:
+            StaleToken: `token` does not hold the lock; nothing was done.
+
+        """
+        inner = self.chroot.inner(path)
+        op = ops.BREAK if token is None else ops.BREAK_TOKEN
+        args = (inner, note) if token is None else (inner, token, note)
+        _, value = await self.request(op, args, path=path, timeout=timeout)
         return cast("int", value)

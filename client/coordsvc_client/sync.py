@@ -258,9 +258,11 @@ class Client:
         """Return who holds the lock at `path` and who waits for it."""
         return self._thread.call(self.aio.lock_info(path, timeout=timeout))
 
-    def break_lock(self, path: str, *, note: str, timeout: Seconds | None = None) -> int:
-        """Take a lock from its holders; return how many lost it. The service keeps the note."""
-        return self._thread.call(self.aio.break_lock(path, note=note, timeout=timeout))
+    def break_lock(
+        self, path: str, *, note: str, token: int | None = None, timeout: Seconds | None = None
+    ) -> int:
+        """Take a lock from its holders, if `token` is one of theirs; return how many lost it."""
+        return self._thread.call(self.aio.break_lock(path, note=note, token=token, timeout=timeout))
 
     def check_token(self, path: str, token: int, *, timeout: Seconds | None = None) -> bool:
         """Tell whether `token` holds the lock at `path` right now."""

@@ -102,7 +102,8 @@ def show(name: str) -> None:
         options.say(f"in all {lock.holding} hold it, {lock.waiting} wait: these are the first")
     if delay:
         options.say(delay)
-    options.say(f"take it away: coordctl locks break {name}")
+    whom = f" --token {lock.holders[0]['token']}" if lock.holders else ""
+    options.say(f"take it away: coordctl locks break {name}{whom}")
 
 
 def _delay(lock: Lock) -> str | None:
@@ -128,12 +129,20 @@ def _claim_rows(state: str, claims: Claims) -> Iterator[Fields]:
 @click.command("break", params=parameters())
 @click.argument("name")
 @click.option("--note", default="broken by coordctl", help="Why; kept in the audit log.")
-def break_(name: str, note: str) -> None:
+@click.option(
+    "--token",
+    type=click.IntRange(1, 2**63 - 1),
+    metavar="TOKEN",
+    help="Only if this fencing token holds it: the lock may have passed on since you looked.",
+)
+def break_(name: str, note: str, token: int | None) -> None:
     """Take the lock NAME from whoever holds it. Its holders are told; the next in line gets it."""
     options = shared()
     path = place_of(name)
+    op = ops.BREAK if token is None else ops.BREAK_TOKEN
+    arguments = (path, note) if token is None else (path, token, note)
     with options.writer() as connection, failures(path):
-        answer = connection.call(ops.BREAK, path, note, timeout_s=options.timeout_s)
+        answer = connection.call(op, *arguments, timeout_s=options.timeout_s)
     count = answers.number(answer.value)
     if output.is_json(options.output):
         output.print_json({"done": "broken", "path": path, "holders": count})

@@ -14,6 +14,7 @@ from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.replica import Replica
 from coordsvc.server.driver import Driver, monotonic_ms
+from coordsvc.state import versions
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.results import Applied
 
@@ -67,9 +68,7 @@ class Local:
             raise Refused(codes.BEHIND, replica.health.refusal)
         return self.replica
 
-    async def order(
-        self, op: int, *arguments: Value, check: Callable[[], None] = lambda: None
-    ) -> Applied:
+    async def order(self, op: int, *arguments: Value, check: Callable[[], None]) -> Applied:
         """Have an operator's command carried out; return what became of it.
 
         It leaves only when the leader has just answered, and `check` has then raised nothing: one
@@ -82,6 +81,8 @@ class Local:
         if self.replica.raft.leader is None:
             raise Refused(codes.NO_QUORUM, "no leader is known here")
         replica = await self.caught_up()
+        if not versions.has(replica.machine.version, op):
+            raise Refused(codes.UNSUPPORTED, versions.NOT_YET)
         check()
         answer: asyncio.Future[Applied] = asyncio.get_running_loop().create_future()
         replica.administer(op, list(arguments), lambda applied: _settle(answer, applied))

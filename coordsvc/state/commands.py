@@ -140,10 +140,11 @@ class Release:
 
 @dataclass(slots=True)
 class Break:
-    """Take the lock at `path` from all its holders."""
+    """Take the lock at `path` from all its holders; with a `token`, only if that holds it."""
 
     path: str
     note: str
+    token: Index | None = None
 
 
 @dataclass(slots=True)

@@ -238,7 +238,7 @@ class StateMachine:
             if op == ops.AS and self.version >= versions.AS_ANYTHING:
                 turn.who, request = sender_of(request)
                 op = request[0]
-                if op not in ops.MUTATIONS:
+                if not (type(op) is int and op in ops.MUTATIONS and versions.has(self.version, op)):
                     return self._foreign.perform(turn, request)
             if op == ops.RAISE_VERSION and turn.session == 0:
                 return self._raise_version(request)
@@ -334,6 +334,8 @@ class StateMachine:
             return self.tree.absence_of(command.path)
         if node.acl is not None and not turn.may(node.acl, WRITE):
             return codes.DENIED, None
+        if command.token is not None and not self.locks.is_valid(command.path, command.token):
+            return codes.STALE_TOKEN, None
         return self.locks.break_(turn, command)
 
     def _open_session(self, turn: Turn, command: Command) -> Outcome:

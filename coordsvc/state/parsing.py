@@ -140,6 +140,8 @@ def validate(request: object, version: int = versions.NEWEST) -> tuple[int, str]
     """Tell whether a client's mutation may enter a log of `version`: (OK, "") or why not."""
     if type(request) is not list or len(request) < 3:
         return codes.MALFORMED, _SHAPE
+    if type(request[0]) is int and not versions.has(version, request[0]):
+        return codes.UNSUPPORTED, versions.NOT_YET
     try:
         serial, _ = parse_serials(request)
         parse(request, internal=False, version=version)
@@ -289,6 +291,11 @@ def _break(arguments: list[object]) -> Break:
     return Break(read_path(path), read_text(note, limits.NOTE_BYTES_MAX))
 
 
+def _break_token(arguments: list[object]) -> Break:
+    path, token, note = take(arguments, 3)
+    return Break(read_path(path), read_text(note, limits.NOTE_BYTES_MAX), read_number(token))
+
+
 def _close(arguments: list[object]) -> Close:
     take(arguments, 0)
     return Close()
@@ -355,6 +362,7 @@ _PARSERS: Final[dict[int, Callable[[list[object]], Command]]] = {
     ops.RELEASE: _release,
     ops.BREAK: _break,
     ops.CLOSE: _close,
+    ops.BREAK_TOKEN: _break_token,
 }
 _INTERNAL_PARSERS: Final[dict[int, Callable[[list[object]], Command]]] = {
     ops.OPEN_SESSION: parse_open_session,

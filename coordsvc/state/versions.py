@@ -20,7 +20,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 10
+NEWEST: Final = 11
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
@@ -44,11 +44,14 @@ HISTORY: Final = {
     8: "a transaction makes no missing parents beyond CHANGES_WITH_PARENTS_MAX changes",
     9: "CHECK_CZXID, a condition that tells a node from a later one of its name",
     10: "QUOTA_TEXT_BYTES_MAX; ACLs count in the history; no copy of a refused request is applied",
+    11: "BREAK_TOKEN, a break that names the holder whom it means",
 }
 """What each version brought."""
 
-SINCE: Final[dict[int, int]] = dict.fromkeys(sorted(ops.FOREIGN), 2)
+SINCE: Final[dict[int, int]] = {**dict.fromkeys(sorted(ops.FOREIGN), 2), ops.BREAK_TOKEN: 11}
 """The version that brought an operation, by the operation's number; none: the first one."""
+NOT_YET: Final = "that cannot be done until all members are up, and upgraded"
+"""What is said to who asks for an operation that the state has not yet."""
 
 _RAISE_HEAD: Final[bytes] = msgpack.packb([0, [ops.RAISE_VERSION, 0, 0, 0]])[:4]
 

@@ -39,6 +39,7 @@ ACQUIRE: Final = 6  # path, shared, wait, delay_ms, note -> [state, request, tok
 RELEASE: Final = 7  # path, request -> was it held (true) or waiting (false)
 BREAK: Final = 8  # path, note -> how many holders lost the lock
 CLOSE: Final = 9  # (nothing) -> nil; ends the session
+BREAK_TOKEN: Final = 10  # path, token, note -> as BREAK if the token holds the lock, or STALE_TOKEN
 
 # A transaction lists operations without serial and floor: [op, *arguments]. `then` and
 # `otherwise` take CREATE, PUT, SET, DELETE and CHECK_VERSION / CHECK_TOKEN (a failing one undoes
@@ -85,7 +86,9 @@ REFUSE: Final = 84  # code: an operation of a MULTI that fails
 ATTACH_SESSION: Final = 88  # session, password, timeout_ms, address, era -> session; fences
 OPEN_ZOOKEEPER: Final = 89  # as OPEN_SESSION; the nodes that ZooKeeper's clients expect are there
 
-MUTATIONS: Final = frozenset({CREATE, PUT, SET, DELETE, TXN, ACQUIRE, RELEASE, BREAK, CLOSE})
+MUTATIONS: Final = frozenset(
+    {CREATE, PUT, SET, DELETE, TXN, ACQUIRE, RELEASE, BREAK, CLOSE, BREAK_TOKEN}
+)
 READS: Final = frozenset(range(GET, GET_ACL + 1))
 WRITES: Final = MUTATIONS | {SET_ACL, CREATE_ACL}
 """Whatever a client may change."""

@@ -87,16 +87,23 @@ class Locks:
         return web.json_response(views.lock(machine, path))
 
     async def break_(self, request: web.Request) -> web.Response:
-        """Take a lock from all its holders; the next in the queue gets it."""
-        path = path_of(request)
-        note = text_in(await body_of(request), "note", "")
-        applied = await self._local.order(
-            ops.BREAK, path, note, check=partial(require_caller, request)
-        )
+        """Take a lock from all its holders; the next in the queue gets it.
+
+        With a `token` in the body, only if that holds the lock.
+        """
+        path, body = path_of(request), await body_of(request)
+        note, check = text_in(body, "note", ""), partial(require_caller, request)
+        if "token" in body:
+            token = number_in(body, "token")
+            applied = await self._local.order(ops.BREAK_TOKEN, path, token, note, check=check)
+        else:
+            applied = await self._local.order(ops.BREAK, path, note, check=check)
         self._log.warning(
             "lock broken by an operator",
             path=path, by=request.remote, note=note, code=applied.code, holders=applied.value,
         )  # fmt: skip
+        if applied.code == codes.STALE_TOKEN:
+            raise problem_of(applied.code, f"that token does not hold the lock {path} any more")
         if applied.code != codes.OK:
             raise problem_of(applied.code, f"the lock {path} was not broken")
         return web.json_response({"path": path, "broken": applied.value})

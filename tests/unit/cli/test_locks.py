@@ -3,7 +3,7 @@ import json
 import pytest
 
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.cli import locks
+from coordsvc.cli import exits, locks
 
 HOLDER = [11, 255, "me@host", False, 12, 1_000, "rel 4"]
 WAITER = [14, 7, "", False, 0, 2_000, ""]
@@ -66,3 +66,10 @@ def test_break_takes_it_away(ctl, server, count, text):
     assert ctl("locks", "break", "a", "--note", "stuck").stderr == f"/locks/a: {text}\n"
     assert server.asked(ops.BREAK) == [["/locks/a", "stuck"]]
     assert json.loads(ctl("locks", "break", "a", "-o", "json").stdout)["holders"] == count
+
+
+def test_break_spares_another_holder_than_the_one_it_names(ctl, server):
+    server.answers[ops.BREAK_TOKEN] = (codes.STALE_TOKEN, None)
+    result = ctl("locks", "break", "a", "--token", "7", "--note", "stuck")
+    assert (result.exit_code, "no longer held" in result.stderr) == (exits.LOST, True)
+    assert server.asked(ops.BREAK_TOKEN) == [["/locks/a", 7, "stuck"]]

@@ -22,6 +22,7 @@ def test_the_blocking_client_has_the_same_names(server):
         ops.LOCK_GET: (codes.OK, ["/l", [], [], 0]),
         ops.TOKEN_GET: (codes.STALE_TOKEN, None),
         ops.BREAK: (codes.OK, 2),
+        ops.BREAK_TOKEN: (codes.OK, 1),
         ops.WATCH: (codes.OK, 7),
     }
     with sync.connect(server.endpoint, name="script") as c:
@@ -37,6 +38,8 @@ def test_the_blocking_client_has_the_same_names(server):
         assert c.lock_info("/l").holders == ()
         assert not c.check_token("/l", 9)
         assert c.break_lock("/l", note="why") == 2
+        assert c.break_lock("/l", note="why", token=9) == 1
+        assert server.asked(ops.BREAK_TOKEN) == [["/l", 9, "why"]]
         txn = c.txn()
         txn.ops.delete("/a")
         assert txn.commit().results == (1,)

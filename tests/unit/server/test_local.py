@@ -7,6 +7,7 @@ import pytest
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.server.local import Asker, Local
+from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
 from tests.garbage import left_in_cycles
 
@@ -26,6 +27,7 @@ class Replica:
     def __init__(self):
         self.raft = Raft()
         self.health = Health()
+        self.machine = StateMachine()
         self.reads = []
         self.orders = []
         self.gone = []
@@ -108,14 +110,14 @@ async def test_a_read_without_an_answer_is_given_up_and_forgotten(driver, leader
 async def test_an_order_returns_what_became_of_it(driver):
     applied = Applied(0, 5, codes.OK, 9, 1)
     driver.turn = lambda: answer(driver, applied)
-    assert await Local(driver).order(ops.BREAK, "/l", "note") is applied
+    assert await Local(driver).order(ops.BREAK, "/l", "note", check=lambda: None) is applied
     assert driver.replica.orders[0][:2] == (ops.BREAK, ["/l", "note"])
 
 
 async def test_an_order_without_a_leader_is_not_given(driver):
     driver.replica.raft.leader = None
     with pytest.raises(Refused) as refusal:
-        await Local(driver).order(ops.BREAK, "/l", "")
+        await Local(driver).order(ops.BREAK, "/l", "", check=lambda: None)
     assert refusal.value.code == codes.NO_QUORUM
     assert driver.replica.orders == []
 
@@ -123,7 +125,7 @@ async def test_an_order_without_a_leader_is_not_given(driver):
 async def test_an_order_without_an_answer_may_still_be_carried_out(driver):
     driver.turn = lambda: serve(driver)
     with pytest.raises(Refused) as refusal:
-        await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "")
+        await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "", check=lambda: None)
     assert refusal.value.code == codes.OUTCOME_UNKNOWN
     driver.replica.orders[0][2](Applied(0, 5, codes.OK, 9, 1))  # too late, and harmless
 
@@ -142,7 +144,7 @@ async def test_an_order_whose_outcome_is_not_known_is_told_so(driver):
     outcome = Applied(0, 1, codes.OUTCOME_UNKNOWN, 0, None)
     driver.turn = lambda: answer(driver, outcome)
     with pytest.raises(Refused) as refused:
-        await Local(driver).order(ops.BREAK, "/l", "")
+        await Local(driver).order(ops.BREAK, "/l", "", check=lambda: None)
     assert refused.value.code == codes.OUTCOME_UNKNOWN
 
 
@@ -157,5 +159,5 @@ async def test_a_refusal_is_freed_without_the_collector(driver):
 
 async def test_no_order_leaves_while_the_leader_does_not_answer(driver):
     with pytest.raises(Refused) as refused:
-        await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "")
+        await Local(driver, patience_s=0.01).order(ops.BREAK, "/l", "", check=lambda: None)
     assert (refused.value.code, driver.replica.orders) == (codes.TIMED_OUT, [])

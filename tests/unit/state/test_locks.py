@@ -124,6 +124,19 @@ def test_break_takes_the_lock_from_all_holders_and_grants_the_next(cell):
     assert cell.do(a, ops.BREAK, "/idle", "").value == 0
 
 
+def test_a_break_that_names_a_token_spares_whoever_holds_the_lock_by_then(cell):
+    a, b = cell.open(), cell.open()
+    one = cell.acquire(a, "/l").revision
+    waits = cell.acquire(b, "/l").revision
+    for token in (0, waits):
+        assert cell.do(b, ops.BREAK_TOKEN, "/l", token, "").code == codes.STALE_TOKEN
+    broken = cell.do(b, ops.BREAK_TOKEN, "/l", one, "stuck")
+    assert (broken.code, broken.value) == (codes.OK, 1)
+    again = cell.do(b, ops.BREAK_TOKEN, "/l", one, "stuck")
+    assert (again.code, again.lock_changes) == (codes.STALE_TOKEN, ())
+    assert cell.machine.locks.is_valid("/l", broken.revision)
+
+
 @pytest.mark.parametrize("end", ["expire", "operator"])
 def test_lock_delay_holds_after_an_unclean_loss(cell, end):
     a, b = cell.open(), cell.open()

@@ -22,6 +22,7 @@ GOOD = {
     ops.ACQUIRE: ["/a", True, False, 100, "note"],
     ops.RELEASE: ["/a", 7],
     ops.BREAK: ["/a", "why"],
+    ops.BREAK_TOKEN: ["/a", 7, "why"],
     ops.CLOSE: [],
 }
 INTERNAL = {

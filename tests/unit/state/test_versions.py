@@ -124,7 +124,7 @@ def test_an_operation_is_unknown_before_its_version(cell, monkeypatch):
     old, new = cell.open(), cell.open()
     request = [ops.BREAK, 1, 1, "/", ""]
     monkeypatch.setitem(versions.SINCE, ops.BREAK, 2)
-    assert validate(request, version=1) == (codes.MALFORMED, "unknown operation")
+    assert validate(request, version=1) == (codes.UNSUPPORTED, versions.NOT_YET)
     assert validate(request, version=2) == (codes.OK, "")
     before = cell.do(old, ops.BREAK, "/", "")
     assert (before.code, before.value) == (codes.MALFORMED, "unknown operation")

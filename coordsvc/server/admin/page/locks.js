@@ -115,6 +115,7 @@ function row(state, claim) {
 
 function askToBreak(lock) {
   const { path, holders } = lock;
+  const { token } = holders[0];
   const unnamed = lock.holders_total - holders.length;
   const names = holders.map((one) => visible(one.client || one.session)).join(", ");
   const who = unnamed > 0 ? `${names} and ${count(unnamed)} more` : names;
@@ -133,8 +134,8 @@ function askToBreak(lock) {
     does: "Break the lock",
     method: "POST",
     place: `${at("locks", path)}/break`,
-    body: { note: "broken in the console" },
-    command: ctl("locks", "break", path),
+    body: { note: "broken in the console", token },
+    command: ctl("locks", "break", path, "--token", String(token)),
     then: lookAgain,
   });
 }

@@ -15,6 +15,7 @@ OPERATIONS = {
     "RELEASE": 7,
     "BREAK": 8,
     "CLOSE": 9,
+    "BREAK_TOKEN": 10,
     "CHECK_VERSION": 16,
     "CHECK_EXISTS": 17,
     "CHECK_TOKEN": 18,
@@ -84,7 +85,7 @@ def test_every_operation_and_nothing_else_has_a_name():
 
 
 def test_a_client_can_ask_for_mutations_and_reads_and_for_nothing_of_the_service_itself():
-    assert sorted(ops.MUTATIONS) == list(range(1, 10))
+    assert sorted(ops.MUTATIONS) == list(range(1, 11))
     assert sorted(ops.READS) == list(range(32, 45))
     assert not ops.MUTATIONS & ops.READS
     own = set(range(ops.OPEN_SESSION, ops.RAISE_VERSION + 1))

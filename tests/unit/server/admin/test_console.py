@@ -205,6 +205,17 @@ class TestInABrowser:
         assert asked == ["GET v1/locks/a", "POST v1/locks/a/break"]
         assert list(node.machine.locks.by_path) == ["/b"]
 
+    async def test_a_lock_that_passes_on_after_that_look_is_left_alone(self, node, tab, locks):
+        await node.acquire("/a", await node.open_session("next"))
+        await tab.value("held = 'v1/locks/a/break'")
+        await tab.click(locks[0])
+        await tab.click(DOES)
+        await tab.until("asked.includes('POST v1/locks/a/break')")
+        await node.do(ops.BREAK, "/a", "")
+        await tab.value("go()")
+        await tab.until_shown("dialog .refusal", "does not hold")
+        assert node.machine.locks.by_path["/a"].holders
+
     async def test_who_is_not_listed_is_counted_and_can_lose_a_lock(self, node, tab, monkeypatch):
         monkeypatch.setattr("coordsvc.server.admin.locks.LISTED_MAX", 1)
         session = await node.open_session()

@@ -11,6 +11,7 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import locks
 from coordsvc.server.local import Local
+from coordsvc.state import versions
 
 
 async def test_a_lock_is_shown_with_holder_and_queue_in_order(node):
@@ -83,6 +84,29 @@ async def test_breaking_a_lock_gives_it_to_the_next(node):
     _, seen = await node.get("/v1/locks/l")
     assert [each["client"] for each in seen["holders"]] == ["two"]
     assert seen["waiters"] == []
+
+
+async def test_a_break_that_names_a_token_is_safe_to_repeat(node):
+    token = await node.acquire("/l", await node.open_session("one"))
+    await node.acquire("/l", await node.open_session("two"))
+    first, second = [
+        await node.http.post("/v1/locks/l/break", json={"token": token}) for _ in range(2)
+    ]
+    assert (first.status, await first.json()) == (200, {"path": "/l", "broken": 1})
+    assert (second.status, (await second.json())["code"]) == (409, "stale_token")
+    for none in (None, "", True):
+        assert (await node.http.post("/v1/locks/l/break", json={"token": none})).status == 400
+    _, seen = await node.get("/v1/locks/l")
+    assert [each["client"] for each in seen["holders"]] == ["two"]
+
+
+async def test_it_is_refused_until_all_members_know_it(node, monkeypatch):
+    token = await node.acquire("/l", await node.open_session())
+    monkeypatch.setitem(versions.SINCE, ops.BREAK_TOKEN, versions.NEWEST + 1)
+    revision = node.machine.revision
+    response = await node.http.post("/v1/locks/l/break", json={"token": token})
+    assert (response.status, (await response.json())["code"]) == (409, "unsupported")
+    assert node.machine.revision == revision
 
 
 @pytest.mark.parametrize("order", ["break", "end"])
