@@ -137,7 +137,7 @@ class Observer:
                 if replica.raft.role is Role.LEADER:
                     self.time.stamped(node, entries, now=self._world.now)
                 elif entries:
-                    self.time.led(node)
+                    self.time.told(node)
         self._reported[node] = len(effects.writes)
 
     def forget_claims(self) -> None:

@@ -13,6 +13,7 @@ from coordsvc.replica.messages import Dismissal, PeerMessage
 from coordsvc.replica.replica import Replica
 from tests.sim.network import SimNetwork, Stream
 from tests.sim.notation import line_of
+from tests.sim.observer import Observer
 from tests.sim.tampering import Tampering
 from tests.sim.world import MS, SECOND, Micros, Process
 
@@ -37,6 +38,7 @@ class Owner(Protocol):
     tampering: Tampering
     replica: Replica
     log: Logger
+    observer: Observer
 
     @property
     def settings(self) -> Members:
@@ -222,7 +224,10 @@ class PeerLink:
         if old is not None:
             old.close()
         links.owner.log.info("link made", peer=peer)
-        links.owner.replica.link_made(peer, links.owner.now_ms(), self._conversation.told)
+        told = self._conversation.told
+        if told is not None and told.time_ms >= 0:
+            links.owner.observer.time.told(links.owner.name)
+        links.owner.replica.link_made(peer, links.owner.now_ms(), told)
         links.owner.schedule()
 
     def closed(self, reason: str) -> None:

@@ -384,6 +384,10 @@ def time_leaps_with_the_calendar(patch: pytest.MonkeyPatch) -> None:
     )
 
 
+def time_of_a_greeting_not_heeded(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(ClusterTime, "told", lambda self, now, time_ms, applied_ms: None)
+
+
 def node_goes_before_its_time(patch: pytest.MonkeyPatch) -> None:
     original = Deadlines.set
     patch.setattr(Deadlines, "set", lambda self, path, due_ms: original(self, path, due_ms - 50))

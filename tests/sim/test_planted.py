@@ -167,6 +167,11 @@ PLANTED: Final = (
         seeds=300,  # one in fifty finds it
     ),
     Planted(plants.time_leaps_with_the_calendar, Tuning(kinds=("jump",))),
+    Planted(
+        plants.time_of_a_greeting_not_heeded,
+        Tuning(nodes=3, kinds=("jump", "crash", "crash", "isolate")),
+        seeds=400,  # one in a hundred finds it
+    ),
     Planted(plants.node_goes_before_its_time, Tuning(workloads=("mortal",))),
     Planted(
         plants.snapshot_of_a_moving_state,
@@ -188,6 +193,7 @@ LAST_FOUND_BY: Final[dict[Plant, int]] = {
     plants.failed_sync_believed: 27,
     plants.log_dropped_before_the_snapshot_is_there: 12,
     plants.member_with_an_empty_folder_votes: 57,
+    plants.time_of_a_greeting_not_heeded: 85,
 }
 """Seeds to try first, as `-s` prints them. One that is out of date only costs the search."""
 

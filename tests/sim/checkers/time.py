@@ -28,14 +28,14 @@ class ClusterTimeChecker:
         self._rate_max = MILLION + drift_ppm_max + HASTE_PERCENT * MILLION // 100
         self._from: tuple[Micros, Millis] | None = None
         self._fresh: dict[NodeId, None] = {}
-        """Servers that have started and not been led since: they know the calendar only."""
+        """Servers that have started and not been told since: they know the calendar only."""
 
     def restarted(self, node: NodeId) -> None:
         """A server has started."""
         self._fresh[node] = None
 
-    def led(self, node: NodeId) -> None:
-        """A server takes entries from a leader, and with them the time."""
+    def told(self, node: NodeId) -> None:
+        """A server hears the time: with a leader's entries, or in a member's greeting."""
         self._fresh.pop(node, None)
 
     def stamped(self, node: NodeId, entries: Sequence[Entry], *, now: Micros) -> None:

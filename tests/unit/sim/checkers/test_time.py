@@ -35,7 +35,7 @@ def test_one_that_has_just_started_knows_the_calendar_only() -> None:
     checker.restarted("n2")
     checker.stamped("n2", command(9_000_000), now=SECOND)
     checker.restarted("n3")
-    checker.led("n3")
+    checker.told("n3")
     with pytest.raises(WrongResult, match="n3 stamps"):
         checker.stamped("n3", command(9_000_000 + 4_000 + SLACK // MS), now=2 * SECOND)
 
