@@ -127,8 +127,11 @@ class Leader:
             core.follow(core.term, None)
             return
         self._beat()
-        if self.handover and self.handover.is_asked:  # it may have taken that for stale
-            self._lane().append((self.handover.target, TimeoutNow(core.term)))
+        # It may have taken that for stale. Not late: what we append while it runs would defeat it.
+        handover = self.handover
+        margin_ms = core.settings.election_ms // 2
+        if handover and handover.is_asked and core.now + margin_ms <= handover.until:
+            self._lane().append((handover.target, TimeoutNow(core.term)))
 
     def owed_from(self) -> Millis:
         """Return since when the answers of a quorum have been due; -1 if they have come."""

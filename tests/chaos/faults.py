@@ -340,7 +340,7 @@ class Faults:
         return ",".join(names)
 
     async def fill_disk(self) -> str:
-        """To the brim: the others go on."""
+        """To the brim: the others go on, but refuse what grows, which counts as an outage."""
         return await self._fill(self._minority(), leave_mib=0)
 
     async def leave_little_room(self) -> str:

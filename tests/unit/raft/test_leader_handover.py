@@ -32,7 +32,7 @@ def test_a_successor_that_took_long_to_catch_up_has_its_time_to_be_elected() -> 
         node.step("n3", HeartbeatReply(1, 1), now)
         node.wake(now)
         assert node.handing_over
-    assert len(sent(node.ready(), TimeoutNow)) == 1 + 10, "then, and with each heartbeat"
+    assert len(sent(node.ready(), TimeoutNow)) == 1 + 6, "then, and for half its time"
     node.wake(LATE + 1_800)
     assert node.propose([b"b"], 0, LATE + 1_800)
 
