@@ -97,6 +97,9 @@ class ZkClient:
     def connect(self, patience_s: float = BACK_S) -> None:
         """Open a session on the first server that answers; try for so long.
 
+        The one before is taken up if it still stands: that voids what was sent over its lost
+        connection, which could else be applied behind all that is written from now on.
+
         Raises:
             ZkGone: none did.
             ZkDenied: one did, but refuses the credentials.
@@ -155,9 +158,12 @@ class ZkClient:
         return read_connect_response(Reader(self._receive(CONNECT_S)))
 
     def _open_session(self, place: tuple[str, int]) -> None:
-        welcome = self._session = self._greet(place, _NO_SESSION)
+        welcome = self._greet(place, self._session)
+        if welcome.timeout_ms <= 0 and self._session.session:  # it is over
+            welcome = self._greet(place, _NO_SESSION)
         if welcome.timeout_ms <= 0:
             raise ZkGone("the session was refused")
+        self._session = welcome
         self._timeout_s = welcome.timeout_ms / 1000
         for scheme, secret in self._credentials:
             self._authenticate(scheme, secret)

@@ -95,6 +95,14 @@ def test_a_lost_connection_is_told_and_can_be_made_again(server, client):
     assert server.connections == 2
 
 
+@pytest.mark.parametrize("stands", [True, False])
+def test_the_session_is_taken_up_first_which_voids_what_is_still_on_its_way(server, client, stands):
+    server.keeps_sessions = stands
+    client.connect(0.0)
+    assert client.ask([get("/")])[0].error == 0
+    assert server.asked_for == [0, id(server.fake)] + ([] if stands else [0])
+
+
 def test_the_next_server_is_tried_until_patience_ends(server):
     client = ZkClient([("127.0.0.1", 1), server.address])
     client.connect(1.0)

@@ -29,6 +29,8 @@ class Server:
         self.drop_after = None
         self.answers_pings = True
         self.connections = 0
+        self.asked_for = []
+        self.keeps_sessions = True
         self.watched = False
         self.pings = 0
         self.connection = None
@@ -87,7 +89,9 @@ class Server:
         """Servers of one fake share their sessions."""
         if hello.last_zxid_seen > self.fake.zxid:
             return False
-        timeout_ms = self.timeout_ms if hello.session in {0, id(self.fake)} else 0
+        self.asked_for.append(hello.session)
+        stands = self.keeps_sessions and hello.session == id(self.fake)
+        timeout_ms = self.timeout_ms if stands or not hello.session else 0
         response = ConnectResponse(timeout_ms, id(self.fake), bytes(16), False)
         self.connection.sendall(pack_frame(pack_connect_response(response)))
         return True
