@@ -116,6 +116,39 @@ def test_what_another_tells_is_taken_only_for_want_of_better_and_outlasts_old_st
     assert time.read(20, 90_010, 70_000, leads=False) == time.known_ms() == 90_010
 
 
+def test_who_follows_is_not_drawn_to_its_calendar():
+    time = ClusterTime(now=0)
+    time.read(0, HOUR, 0, leads=False)
+    time.read(10, HOUR, 90_000, leads=False)
+    for now in range(10, 200_011, 50):
+        time.read(now, HOUR + now, 90_000, leads=False)
+    assert time.known_ms() == 290_000
+    assert time.read(now + 100, HOUR + now, 90_000, leads=True) == 290_105
+
+
+@pytest.mark.parametrize(
+    ("after_ms", "stamp_ms", "due_ms"),
+    [
+        pytest.param(50, HOUR + 200, HOUR + 37_050, id="it has waited"),
+        pytest.param(50, HOUR + 40_000, HOUR + 40_000, id="it is ahead"),
+        pytest.param(50, HOUR - 9_000, HOUR + 28_000, id="it is older than a pause explains"),
+        pytest.param(1_050, HOUR + 200, HOUR + 200, id="it came later"),
+    ],
+)
+def test_a_stamp_that_has_waited_through_a_pause_does_not_set_it_back(after_ms, stamp_ms, due_ms):
+    time = ClusterTime(now=0)
+    time.told(0, HOUR, 0)
+    for now in range(37_000, 37_000 + after_ms, 50):
+        time.read(now, 0, 0, leads=False)
+    assert time.read(37_000 + after_ms, 0, stamp_ms, leads=False) == due_ms
+
+
+def test_but_a_calendar_is_not_preferred_to_it():
+    time = ClusterTime(now=0)
+    time.read(0, HOUR, 0, leads=False)
+    assert time.read(37_000, HOUR + 37_000, 90_000, leads=False) == 90_000
+
+
 def test_after_all_were_down_the_time_is_that_of_the_calendar():
     cluster = Cluster(known=True)
     for name in "abc":
