@@ -1,4 +1,4 @@
-"""What only the garbage collector could free. A node would keep it: see server/collector.py."""
+"""What only the garbage collector could free. A node keeps it: see server/process/collector.py."""
 
 from __future__ import annotations
 

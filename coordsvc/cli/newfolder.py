@@ -14,8 +14,8 @@ from coordsvc.base.errors import CoordsvcError, CorruptData
 from coordsvc.cli.main import DAMAGED_EXIT, SETUP_EXIT
 from coordsvc.cli.streams import tell
 from coordsvc.replica.restoration import REVISION_BUMP
-from coordsvc.server import options
-from coordsvc.server.options import Option
+from coordsvc.server.settings import options
+from coordsvc.server.settings.options import Option
 
 BUMP_MIN: Final = 10 * limits.SESSIONS_MAX
 BUMP_MAX: Final = 10**14

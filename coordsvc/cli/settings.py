@@ -15,9 +15,9 @@ from coordsvc.base.ports import SilentLogger
 from coordsvc.cli.main import SETUP_EXIT
 from coordsvc.cli.streams import tell
 from coordsvc.server.certificates import Certificates
-from coordsvc.server.config import Resolved, resolve
-from coordsvc.server.options import OPTIONS, Option
-from coordsvc.server.sources import FILE_VARIABLE
+from coordsvc.server.settings.config import Resolved, resolve
+from coordsvc.server.settings.options import OPTIONS, Option
+from coordsvc.server.settings.sources import FILE_VARIABLE
 
 
 def node_parameters() -> list[click.Parameter]:

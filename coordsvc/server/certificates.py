@@ -13,10 +13,8 @@ from typing import Final, Generic, TypeAlias, TypeVar
 
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import Logger
-from coordsvc.server.config import Settings
-from coordsvc.server.expiry import end_of
-from coordsvc.server.peer_tls import PeerTls
-from coordsvc.server.tls import (
+from coordsvc.server.settings.config import Settings
+from coordsvc.server.tls.contexts import (
     NONE,
     REQUIRED,
     MemberContexts,
@@ -24,6 +22,8 @@ from coordsvc.server.tls import (
     member_contexts,
     server_context,
 )
+from coordsvc.server.tls.expiry import end_of
+from coordsvc.server.tls.members import PeerTls
 
 T = TypeVar("T")
 

@@ -22,7 +22,7 @@ from coordsvc.base.errors import CoordsvcError, DiskFailed, DiskFull, Fatal
 from coordsvc.base.ports import Logger
 from coordsvc.replica.effects import LogReset, Write
 from coordsvc.server.kernel_sync import KernelSync
-from coordsvc.server.threads import started_pool
+from coordsvc.server.process.threads import started_pool
 from coordsvc.storage.wal import WriteAheadLog
 
 Job: TypeAlias = Write | LogReset | int

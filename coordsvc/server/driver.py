@@ -21,10 +21,10 @@ from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnap
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.vault import SnapshotGoneError, Vault
-from coordsvc.server.allocator import trimmer
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk import Job, LogWriter
-from coordsvc.server.threads import started_pool
+from coordsvc.server.process.allocator import trimmer
+from coordsvc.server.process.threads import started_pool
 from coordsvc.state.image import Capture
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog

@@ -13,12 +13,13 @@ from typing import Final
 
 from coordsvc.base.errors import DiskFull, Fatal
 from coordsvc.base.ports import Logger
-from coordsvc.server import allocator, descriptors, logs, threads, tls
-from coordsvc.server.config import Settings
-from coordsvc.server.notify import READY, STOPPING, notify
 from coordsvc.server.overview import Overview
+from coordsvc.server.process import allocator, descriptors, logs, threads
+from coordsvc.server.process.notify import READY, STOPPING, notify
 from coordsvc.server.server import Server, listening
+from coordsvc.server.settings.config import Settings
 from coordsvc.server.status import native_status
+from coordsvc.server.tls import contexts
 
 EXIT_FATAL: Final = 70
 LED_S_MAX: Final = 1.0
@@ -102,7 +103,7 @@ def run(settings: Settings, warnings: Sequence[str] = ()) -> int:
     descriptors.raise_limit()
     descriptors.enlarge_table()  # before the first thread, which is that of the log's lines
     if not settings.http_tls:
-        tls.do_without_system_authorities()
+        contexts.do_without_system_authorities()
     level, form = settings.log_level, settings.log_format
     with logs.of_process(level=level, form=form, node=settings.node) as log:
         for warning in warnings:

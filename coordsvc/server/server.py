@@ -26,19 +26,19 @@ from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
 from coordsvc.replica.vault import Vault
-from coordsvc.server.address_book import AddressBook
-from coordsvc.server.addresses import Address
-from coordsvc.server.allocator import HoleWatch, trimmer
 from coordsvc.server.certificates import Certificates
-from coordsvc.server.clients import ClientPort
-from coordsvc.server.closing import CLOSED_PER_ROUND
-from coordsvc.server.collector import Collector
-from coordsvc.server.config import Settings
+from coordsvc.server.clients.closing import CLOSED_PER_ROUND
+from coordsvc.server.clients.sockets import ClientPort
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk_room import RoomWatch
 from coordsvc.server.driver import Driver, monotonic_ms, wall_ms
-from coordsvc.server.peers import PeerLinks
+from coordsvc.server.peers.address_book import AddressBook
+from coordsvc.server.peers.links import PeerLinks
+from coordsvc.server.process.allocator import HoleWatch, trimmer
+from coordsvc.server.process.collector import Collector
 from coordsvc.server.quotas import QuotaWatch
+from coordsvc.server.settings.addresses import Address
+from coordsvc.server.settings.config import Settings
 from coordsvc.state.pages import Pages
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshots import SnapshotStore

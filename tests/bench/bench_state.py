@@ -16,7 +16,7 @@ from pathlib import Path
 import msgpack
 
 from coordsvc.base.vocabulary import ops
-from coordsvc.server import collector
+from coordsvc.server.process import collector
 from coordsvc.state.machine import StateMachine
 
 STAMP_MS = 1_700_000_000_000

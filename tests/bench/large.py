@@ -16,7 +16,7 @@ from statistics import median
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.codec import command_prefix, internal_command
-from coordsvc.server import collector
+from coordsvc.server.process import collector
 from coordsvc.state.machine import StateMachine
 from coordsvc_client.wire.framing import pack
 from tests.bench import proc

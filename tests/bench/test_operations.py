@@ -17,11 +17,11 @@ from itertools import cycle
 import pytest
 
 from coordsvc.base.ports import SilentLogger
-from coordsvc.server.clients import ClientSocket
-from coordsvc.server.config import resolve
-from coordsvc.server.peers import PeerSocket
+from coordsvc.server.clients.sockets import ClientSocket
+from coordsvc.server.clients.together import Together
+from coordsvc.server.peers.links import PeerSocket
 from coordsvc.server.server import Server
-from coordsvc.server.together import Together
+from coordsvc.server.settings.config import resolve
 from coordsvc.testing.ports import free_ports
 from coordsvc_client import connect
 from coordsvc_client.requests import Done

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
-from coordsvc.server.clients import ClientPort, ClientSocket
+from coordsvc.server.clients.sockets import ClientPort, ClientSocket
 from coordsvc.server.counters import Counters
 from coordsvc.server.intake import Intake
 from coordsvc_client.client import TreeClient

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coordsvc.server.config import resolve
+from coordsvc.server.settings.config import resolve
 
 MANIFEST = (Path(__file__).parents[2] / "deploy/kubernetes/coordsvc.yaml").read_text("utf-8")
 VALUE = re.compile(r'- name: (COORDSVC_\w+)[^\n]*\n +value: ("(?:[^"\\]|\\\n *)*"|[^\n]+)')

@@ -54,7 +54,8 @@ import sys
 sys.path[:0] = sys.argv[1:]
 from coordsvc.base.compiled import is_compiled
 from coordsvc.raft import quorum
-from coordsvc.server import clients, counters
+from coordsvc.server.clients import sockets
+from coordsvc.server import counters
 from coordsvc_client import conversation
 from coordsvc_client.wire import framing
 assert is_compiled()

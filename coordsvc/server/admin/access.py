@@ -21,8 +21,8 @@ from aiohttp.typedefs import Handler
 
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import codes
-from coordsvc.server.address_book import AddressBook
 from coordsvc.server.admin.problems import Problem
+from coordsvc.server.peers.address_book import AddressBook
 from coordsvc.server.socket_options import has_hung_up
 
 _OWN_SITES: Final = ("none", "same-origin")

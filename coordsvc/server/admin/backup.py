@@ -19,9 +19,9 @@ from coordsvc.base.ids import Index
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin.access import Access
 from coordsvc.server.admin.problems import problem_of
-from coordsvc.server.collector import untangle
 from coordsvc.server.driver import Driver
 from coordsvc.server.local import Local
+from coordsvc.server.process.collector import untangle
 from coordsvc.storage.snapshot_format import Checker
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotReader
 

@@ -1,8 +1,8 @@
 """Where aiohttp would leave an error in a cycle with its frames, and all that these hold.
 
-A node never frees such a one (see server/collector.py): each client that hung up on a long answer
-would cost it that answer for good. Two of aiohttp's private names are used: should they change,
-nothing is lost but memory.
+A node never frees such a one (see server/process/collector.py): each client that hung up on a
+long answer would cost it that answer for good. Two of aiohttp's private names are used: should they
+change, nothing is lost but memory.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import sys
 
 from aiohttp import web
 
-from coordsvc.server.collector import untangle
+from coordsvc.server.process.collector import untangle
 
 
 def untangle_route(request: web.Request) -> None:

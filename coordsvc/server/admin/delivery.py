@@ -15,7 +15,7 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin.cycles import untangle_route
 from coordsvc.server.admin.problems import problem_of, response_of
-from coordsvc.server.collector import untangle
+from coordsvc.server.process.collector import untangle
 
 DELIVER_S: Final = 75.0
 """Who has not taken its answer by then is cut off."""

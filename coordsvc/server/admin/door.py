@@ -1,7 +1,7 @@
 """The door of the HTTP ports: only so many are let in, and who waits makes room for who comes.
 
 A connection that asks for nothing costs its owner nothing. Without a bound such ones would use up
-the descriptors that the log needs for its next segment (see server/descriptors.py).
+the descriptors that the log needs for its next segment (see server/process/descriptors.py).
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
 from coordsvc.server.admin.cycles import TidyHandler
-from coordsvc.server.handshakes import Handshakes
-from coordsvc.server.tls import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
+from coordsvc.server.tls.contexts import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
+from coordsvc.server.tls.handshakes import Handshakes
 
 CONNECTIONS_MAX: Final = 48
 """At all HTTP ports of a node together."""

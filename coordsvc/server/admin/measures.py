@@ -12,7 +12,7 @@ from coordsvc.server.admin.asking import malformed
 from coordsvc.server.metrics import ServerCollector
 from coordsvc.server.overview import Overview
 from coordsvc.server.overview.measures import PREFIXES, ZooKeeperCollector
-from coordsvc.server.process_metrics import ProcessMetrics
+from coordsvc.server.process.metrics import ProcessMetrics
 from coordsvc.server.server import Server
 
 OWN_NAMES: Final = "coordsvc"

@@ -19,12 +19,12 @@ from coordsvc.replica.changes import (
     replacement_of,
 )
 from coordsvc.replica.members import MemberView
-from coordsvc.server.addresses import member_of
 from coordsvc.server.admin.access import Access, changing
 from coordsvc.server.admin.asking import body_of, malformed, number_in, number_of, text_in
 from coordsvc.server.admin.problems import Problem
 from coordsvc.server.admin.views import Json
 from coordsvc.server.server import Server
+from coordsvc.server.settings.addresses import member_of
 
 _STATUS_OF: Final[Mapping[Fault, HTTPStatus]] = {
     Fault.NO_SUCH_MEMBER: HTTPStatus.NOT_FOUND,

@@ -12,7 +12,7 @@ from aiohttp.typedefs import Handler
 
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import codes
-from coordsvc.server.collector import untangle
+from coordsvc.server.process.collector import untangle
 
 TYPE_PREFIX: Final = "urn:coordsvc:problem:"
 

@@ -14,10 +14,10 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 
 from coordsvc.base.ids import NodeId
 from coordsvc.base.vocabulary import codes
-from coordsvc.server.address_book import AddressBook
 from coordsvc.server.admin.door import Tls
 from coordsvc.server.admin.problems import Problem, problem_of
-from coordsvc.server.collector import untangle
+from coordsvc.server.peers.address_book import AddressBook
+from coordsvc.server.process.collector import untangle
 from coordsvc_client.resolver import Resolver
 
 FORWARDED: Final = "X-Coordsvc-Forwarded"

@@ -32,10 +32,10 @@ from coordsvc.protocols.zookeeper.operators.meter import Meter
 from coordsvc.protocols.zookeeper.operators.words import WORDS, answer
 from coordsvc.raft.progress import Flow
 from coordsvc.replica.members import MembersView
-from coordsvc.server.descriptors import open_count
+from coordsvc.server.clients.listening import BACKLOG
 from coordsvc.server.driver import monotonic_ms, wall_ms
-from coordsvc.server.listening import BACKLOG
 from coordsvc.server.overview.datasize import DataSize
+from coordsvc.server.process.descriptors import open_count
 from coordsvc.server.server import Server
 
 NOT_MEASURED: Final = (-1, -1, -1)

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from coordsvc.base import limits
-from coordsvc.server.clients import CONNECTIONS_MAX
+from coordsvc.server.clients.sockets import CONNECTIONS_MAX
 from coordsvc_client.wire import framing
 
 

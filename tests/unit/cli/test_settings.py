@@ -4,7 +4,7 @@ import pytest
 from click.testing import CliRunner
 
 from coordsvc.cli.main import cli
-from coordsvc.server.options import OPTIONS
+from coordsvc.server.settings.options import OPTIONS
 from tests.certificates import authority, signed
 
 

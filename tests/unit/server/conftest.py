@@ -12,10 +12,10 @@ from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.codec import command_prefix
 from coordsvc.server.admin import AdminSite
-from coordsvc.server.config import resolve
 from coordsvc.server.overview import Overview
 from coordsvc.server.server import Server
-from coordsvc.server.turns import Turns
+from coordsvc.server.settings.config import resolve
+from coordsvc.server.tls.turns import Turns
 from coordsvc.state import versions
 
 
@@ -103,4 +103,6 @@ async def node(tmp_path, flags):
 @pytest.fixture
 def no_other_work(monkeypatch):
     """What a test does on the loop earns handshakes no further shares."""
-    monkeypatch.setattr("coordsvc.server.handshakes.Turns", lambda: Turns(cpu_clock=lambda: 0.0))
+    monkeypatch.setattr(
+        "coordsvc.server.tls.handshakes.Turns", lambda: Turns(cpu_clock=lambda: 0.0)
+    )

@@ -10,8 +10,8 @@ from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.gate import Greeting
 from coordsvc.replica.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
-from coordsvc.server.addresses import Address
-from coordsvc.server.peers import PeerLinks
+from coordsvc.server.peers.links import PeerLinks
+from coordsvc.server.settings.addresses import Address
 
 
 class FakeGate:

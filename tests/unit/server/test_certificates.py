@@ -11,7 +11,7 @@ import pytest
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.server.certificates import DAY_S, SHARED_CA, SOON_S, Certificates, Renewed
-from coordsvc.server.config import resolve
+from coordsvc.server.settings.config import resolve
 from tests.certificates import authority, signed
 from tests.unit.server.ends import Listening
 

@@ -15,7 +15,7 @@ import pytest
 from coordsvc.base.errors import CorruptData, DiskFailed, DiskFull, SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.server import main
-from coordsvc.server.config import resolve
+from coordsvc.server.settings.config import resolve
 from coordsvc.storage.layout import DataFolder
 from tests.certificates import authority
 

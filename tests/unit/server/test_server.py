@@ -12,10 +12,10 @@ from coordsvc.raft.messages import AppendRequest, HardState, Membership
 from coordsvc.raft.node import Role
 from coordsvc.replica.changes import replacement_of
 from coordsvc.replica.codec import encode_hard_state
-from coordsvc.server.addresses import Address
-from coordsvc.server.config import resolve
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server, listening
+from coordsvc.server.settings.addresses import Address
+from coordsvc.server.settings.config import resolve
 from coordsvc.storage.wal import WriteAheadLog
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire import codes, ops

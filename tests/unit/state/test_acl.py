@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import codes
-from coordsvc.server.clients import CONNECTIONS_MAX
+from coordsvc.server.clients.sockets import CONNECTIONS_MAX
 from coordsvc.state import acl
 from coordsvc.state.arguments import MalformedCommand
 

@@ -11,7 +11,7 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.base.errors import DiskFailed
-from coordsvc.server.descriptors import open_count
+from coordsvc.server.process.descriptors import open_count
 from coordsvc.storage import shrinking
 from coordsvc.storage.os_files import OsFiles
 

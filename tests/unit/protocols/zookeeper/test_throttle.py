@@ -10,7 +10,7 @@ from coordsvc.protocols.zookeeper.connection import THROTTLED_BYTES_MAX
 from coordsvc.protocols.zookeeper.throttle import PASSING_BYTES, Throttle
 from coordsvc.replica.desk import TOUCH_MS
 from coordsvc.replica.waiting import SMALL_BYTES
-from coordsvc.server.clients import CONNECTIONS_MAX
+from coordsvc.server.clients.sockets import CONNECTIONS_MAX
 from tests.unit.protocols.zookeeper.conftest import Answer
 
 READ = records.pack_path_watch("/x", False)

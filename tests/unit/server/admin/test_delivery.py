@@ -15,7 +15,7 @@ from coordsvc.server.admin.delivery import Delivery
 from coordsvc.server.admin.door import Door
 from tests.garbage import left_in_cycles
 from tests.unit.server.admin.test_cycles import asking, page
-from tests.unit.server.test_flights import until
+from tests.unit.server.tls.test_flights import until
 
 
 @pytest.mark.parametrize("is_asked_to_leave", [False, True])

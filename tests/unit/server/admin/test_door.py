@@ -20,8 +20,8 @@ from coordsvc.server.admin import door as doors
 from coordsvc.server.admin.delivery import Delivery
 from coordsvc.server.admin.door import CONNECTIONS_MAX, Door, _hand_over
 from coordsvc.server.admin.problems import answer_problems
-from coordsvc.server.tls import http_contexts
-from coordsvc.server.turns import AT_LEAST
+from coordsvc.server.tls.contexts import http_contexts
+from coordsvc.server.tls.turns import AT_LEAST
 from tests.certificates import authority, signed
 from tests.garbage import left_in_cycles
 

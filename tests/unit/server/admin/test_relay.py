@@ -12,7 +12,7 @@ from aiohttp.test_utils import TestServer
 
 from coordsvc.server.admin.problems import Problem
 from coordsvc.server.admin.relay import FORWARDED, Relay
-from coordsvc.server.tls import http_contexts
+from coordsvc.server.tls.contexts import http_contexts
 from tests.certificates import authority, signed
 from tests.garbage import left_in_cycles
 from tests.name_server import NameServer

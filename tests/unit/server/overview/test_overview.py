@@ -9,9 +9,9 @@ from kazoo.client import KazooClient
 
 from coordsvc.protocols.zookeeper import ensemble
 from coordsvc.protocols.zookeeper.operators import words
-from coordsvc.server.addresses import Address
 from coordsvc.server.metrics import GAUGES
 from coordsvc.server.overview import Overview
+from coordsvc.server.settings.addresses import Address
 
 ALL = frozenset(words.WORDS)
 

@@ -1,0 +1,1 @@
+"""The ports for clients: accepting, reading, sending to many, closing."""

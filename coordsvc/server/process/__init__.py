@@ -1,0 +1,1 @@
+"""The process itself: memory, descriptors, threads, logs, the service manager."""

@@ -1,0 +1,1 @@
+"""TLS: contexts, handshakes in turns, and connections once they have a key."""
