@@ -34,11 +34,18 @@ class DueWork:
         self._log = log
         self._tick_asked: Index = 0
 
-    def lead(self, machine: StateMachine, now: Millis) -> None:
-        """Begin as the new leader: every session was heard from just now."""
+    def lead(self, machine: StateMachine, now: Millis, unproven_ms: Millis) -> None:
+        """Begin as the new leader: every session was heard from just now.
+
+        Its first stamp may leap by `unproven_ms`. The entry that bears it makes up for that, also
+        for delays in entries that are not applied yet; a state before version 11 passes over it.
+        """
         self._liveness.lead(_timeouts_in(machine), now)
         self._tick_asked = 0
-        self.tell_time()
+        if unproven_ms:
+            self._propose(ops.PROLONG_DELAYS, unproven_ms)
+        else:
+            self.tell_time()
 
     def go_on_with(self, machine: StateMachine, now: Millis) -> None:
         """Go on leading with another state in place of ours, which may know later sessions."""

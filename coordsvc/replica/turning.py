@@ -257,8 +257,10 @@ class Turning:
         self._proposals.clear()
         self.health.comparing.break_off()
         if leader == self.node:
-            self.cluster_time.lead(now, self.raft.last_stamp_ms)
-            self._due.lead(self.machine, now)
+            logged_ms = self.raft.last_stamp_ms
+            self.cluster_time.lead(now, logged_ms)
+            self._cluster_ms(now)
+            self._due.lead(self.machine, now, self.cluster_time.unproven_ms(logged_ms))
             self.health.upgrade.lead()
             self._housekeeping_at = now
         else:

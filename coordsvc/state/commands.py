@@ -175,6 +175,13 @@ class Tick:
 
 
 @dataclass(slots=True)
+class ProlongDelays:
+    """Let every lock delay end later: the entry's stamp may have leapt so far."""
+
+    by_ms: Millis
+
+
+@dataclass(slots=True)
 class EndSession:
     """End a session because an operator says so."""
 
@@ -192,5 +199,6 @@ Command: TypeAlias = (
     | OpenSession
     | ExpireSession
     | Tick
+    | ProlongDelays
     | EndSession
 )

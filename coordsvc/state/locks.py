@@ -267,6 +267,16 @@ class LockTable:
         self.delays.drop(path)
         del self.by_path[path]
 
+    def prolong_delays(self, by_ms: Millis) -> int:
+        """Let every lock delay end later; return how many there are."""
+        paths = list(self.delays.due_at)
+        for path in paths:
+            self._before_change(path)
+            lock = self.by_path[path]
+            lock.free_at_ms += by_ms
+            self.delays.set(path, lock.free_at_ms)
+        return len(paths)
+
     def is_closed(self, path: str, time_ms: Millis) -> bool:
         """Tell whether a lock delay keeps everybody from the lock at `path`."""
         lock = self.by_path.get(path)

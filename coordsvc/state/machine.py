@@ -19,6 +19,7 @@ from coordsvc.state.commands import (
     EndSession,
     ExpireSession,
     OpenSession,
+    ProlongDelays,
     Release,
     Tick,
     Transaction,
@@ -92,6 +93,7 @@ class StateMachine:
             OpenSession: StateMachine._open_session,
             ExpireSession: StateMachine._expire_session,
             Tick: StateMachine._tick,
+            ProlongDelays: StateMachine._prolong_delays,
             EndSession: StateMachine._end_session,
         }
         self._set_version(parts.version)
@@ -416,6 +418,10 @@ class StateMachine:
             if session.ending:
                 turn.closed = (session.id, session.ending)
             self._end(turn, session.id, clean=False)
+
+    def _prolong_delays(self, _turn: Turn, command: Command) -> Outcome:
+        assert isinstance(command, ProlongDelays)
+        return codes.OK, self.locks.prolong_delays(command.by_ms)
 
     def _tick(self, turn: Turn, _command: Command) -> Outcome:
         if self.sessions.ending:

@@ -46,6 +46,7 @@ from coordsvc.state.commands import (
     EndSession,
     ExpireSession,
     OpenSession,
+    ProlongDelays,
     Put,
     Release,
     Set,
@@ -328,6 +329,10 @@ def _tick(arguments: list[object]) -> Tick:
     return Tick()
 
 
+def _prolong_delays(arguments: list[object]) -> ProlongDelays:
+    return ProlongDelays(read_number(take(arguments, 1)[0]))
+
+
 def _end_session(arguments: list[object]) -> EndSession:
     session, note = take(arguments, 2)
     return EndSession(read_number(session), read_text(note, limits.NOTE_BYTES_MAX))
@@ -368,6 +373,7 @@ _INTERNAL_PARSERS: Final[dict[int, Callable[[list[object]], Command]]] = {
     ops.OPEN_SESSION: parse_open_session,
     ops.EXPIRE_SESSION: _expire_session,
     ops.TICK: _tick,
+    ops.PROLONG_DELAYS: _prolong_delays,
     ops.END_SESSION: _end_session,
 }
 

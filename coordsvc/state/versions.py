@@ -44,11 +44,15 @@ HISTORY: Final = {
     8: "a transaction makes no missing parents beyond CHANGES_WITH_PARENTS_MAX changes",
     9: "CHECK_CZXID, a condition that tells a node from a later one of its name",
     10: "QUOTA_TEXT_BYTES_MAX; ACLs count in the history; no copy of a refused request is applied",
-    11: "BREAK_TOKEN, a break that names the holder whom it means",
+    11: "BREAK_TOKEN, a break that names its holder; PROLONG_DELAYS, where time may have leapt",
 }
 """What each version brought."""
 
-SINCE: Final[dict[int, int]] = {**dict.fromkeys(sorted(ops.FOREIGN), 2), ops.BREAK_TOKEN: 11}
+SINCE: Final[dict[int, int]] = {
+    **dict.fromkeys(sorted(ops.FOREIGN), 2),
+    ops.BREAK_TOKEN: 11,
+    ops.PROLONG_DELAYS: 11,
+}
 """The version that brought an operation, by the operation's number; none: the first one."""
 NOT_YET: Final = "that cannot be done until all members are up, and upgraded"
 """What is said to who asks for an operation that the state has not yet."""

@@ -64,7 +64,7 @@ STORIES = {
     "v8": (story_v8.story, 5),
     "v9": (story_v9.story, 8),
     "v10": (story_v10.story, 10),
-    "v11": (story_v11.story, 11),
+    "v11": (story_v11.story, 15),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

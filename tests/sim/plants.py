@@ -388,6 +388,10 @@ def time_of_a_greeting_not_heeded(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(ClusterTime, "told", lambda self, now, time_ms, applied_ms: None)
 
 
+def leap_of_time_not_made_up_for(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(ClusterTime, "unproven_ms", lambda self, logged_ms: 0)
+
+
 def node_goes_before_its_time(patch: pytest.MonkeyPatch) -> None:
     original = Deadlines.set
     patch.setattr(Deadlines, "set", lambda self, path, due_ms: original(self, path, due_ms - 50))

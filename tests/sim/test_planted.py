@@ -172,6 +172,7 @@ PLANTED: Final = (
         Tuning(nodes=3, kinds=("jump", "crash", "crash", "isolate")),
         seeds=400,  # one in a hundred finds it
     ),
+    Planted(plants.leap_of_time_not_made_up_for, Tuning(nodes=3, kinds=("jump", "crash"))),
     Planted(plants.node_goes_before_its_time, Tuning(workloads=("mortal",))),
     Planted(
         plants.snapshot_of_a_moving_state,

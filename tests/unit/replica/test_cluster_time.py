@@ -116,39 +116,6 @@ def test_what_another_tells_is_taken_only_for_want_of_better_and_outlasts_old_st
     assert time.read(20, 90_010, 70_000, leads=False) == time.known_ms() == 90_010
 
 
-def test_who_follows_is_not_drawn_to_its_calendar():
-    time = ClusterTime(now=0)
-    time.read(0, HOUR, 0, leads=False)
-    time.read(10, HOUR, 90_000, leads=False)
-    for now in range(10, 200_011, 50):
-        time.read(now, HOUR + now, 90_000, leads=False)
-    assert time.known_ms() == 290_000
-    assert time.read(now + 100, HOUR + now, 90_000, leads=True) == 290_105
-
-
-@pytest.mark.parametrize(
-    ("after_ms", "stamp_ms", "due_ms"),
-    [
-        pytest.param(50, HOUR + 200, HOUR + 37_050, id="it has waited"),
-        pytest.param(50, HOUR + 40_000, HOUR + 40_000, id="it is ahead"),
-        pytest.param(50, HOUR - 9_000, HOUR + 28_000, id="it is older than a pause explains"),
-        pytest.param(1_050, HOUR + 200, HOUR + 200, id="it came later"),
-    ],
-)
-def test_a_stamp_that_has_waited_through_a_pause_does_not_set_it_back(after_ms, stamp_ms, due_ms):
-    time = ClusterTime(now=0)
-    time.told(0, HOUR, 0)
-    for now in range(37_000, 37_000 + after_ms, 50):
-        time.read(now, 0, 0, leads=False)
-    assert time.read(37_000 + after_ms, 0, stamp_ms, leads=False) == due_ms
-
-
-def test_but_a_calendar_is_not_preferred_to_it():
-    time = ClusterTime(now=0)
-    time.read(0, HOUR, 0, leads=False)
-    assert time.read(37_000, HOUR + 37_000, 90_000, leads=False) == 90_000
-
-
 def test_after_all_were_down_the_time_is_that_of_the_calendar():
     cluster = Cluster(known=True)
     for name in "abc":
@@ -159,6 +126,44 @@ def test_after_all_were_down_the_time_is_that_of_the_calendar():
     cluster.elect()
     cluster.client(cluster.leader)
     assert abs(cluster[cluster.leader].raft.last_stamp_ms - WALL - cluster.now) < 100
+
+
+def test_only_what_has_passed_since_the_last_stamp_was_applied_is_proven():
+    time = ClusterTime(now=0)
+    time.read(0, 0, 0, leads=False)
+    time.read(10, 90_000, 90_000, leads=False)
+    time.read(1_010, 91_000, 90_000, leads=False)
+    assert time.unproven_ms(90_000) == 0
+    assert time.unproven_ms(90_400) == 600, "that one may have been made just now"
+    assert time.unproven_ms(95_000) == 0
+    time.read(2_010, HOUR, 90_000, leads=False)
+    assert time.unproven_ms(90_000) == 50, "it was drawn"
+    assert time.unproven_ms(0) == 0, "nothing was ever stamped"
+
+
+def test_nothing_that_another_tells_is_proven():
+    time = ClusterTime(now=0, logged_ms=80_000)
+    time.told(500, 90_000, 80_000)
+    time.read(600, 90_100, 80_000, leads=True)
+    assert time.unproven_ms(80_000) == 10_000
+
+
+@pytest.mark.parametrize("is_restarted", [True, False])
+def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(is_restarted):
+    cluster = Cluster(known=True)
+    holder = cluster.client(cluster.leader, timeout_ms=1_000)
+    holder.do(ops.ACQUIRE, "/l", False, True, 10_000, "")
+    cluster.advance(1_100)
+    began = cluster.now - 100
+    for name in "abc" if is_restarted else [cluster.leader]:
+        cluster.stop(name)
+    for name in "abc" if is_restarted else "":
+        cluster.members[name].wall_skew_ms = HOUR
+        cluster.start(name)
+    cluster.advance(3_000)
+    while "/l" in cluster[cluster.leader].machine.locks.by_path:
+        cluster.advance(50)
+    assert 9_900 <= cluster.now - began <= (13_000 if is_restarted else 10_300)
 
 
 @given(

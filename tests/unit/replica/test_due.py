@@ -51,7 +51,7 @@ def test_a_tick_is_asked_for_when_something_is_due_and_not_again_before_it_is_ap
     due.propose(machine, 0, 500)
     due.propose(machine, 0, 501)
     assert len(proposals.queued) == 1
-    due.lead(machine, 0)
+    due.lead(machine, 0, 0)
     proposals.queued.clear()
     due.propose(machine, 0, 501)
     assert len(proposals.queued) == 1

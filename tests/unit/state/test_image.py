@@ -127,7 +127,8 @@ def test_a_capture_shows_the_state_at_its_beginning_whatever_happens_meanwhile(
         assert canonical(StateMachine.restore(chunks)) == expected
 
 
-def test_a_lock_delay_that_ends_meanwhile_is_still_in_the_capture(cell, canonical):
+@pytest.mark.parametrize("is_prolonged", [False, True])
+def test_a_lock_delay_that_changes_meanwhile_is_captured_as_it_was(cell, canonical, is_prolonged):
     holder, waiting = cell.open("holder"), cell.open("waiting")
     cell.create(holder, "/l")
     cell.acquire(holder, "/l", delay=700)
@@ -135,7 +136,7 @@ def test_a_lock_delay_that_ends_meanwhile_is_still_in_the_capture(cell, canonica
     cell.expire(holder)
     expected = canonical(cell.machine)
     capture = cell.machine.capture()
-    cell.tick(700)
+    cell.internal(ops.PROLONG_DELAYS, 5) if is_prolonged else cell.tick(700)
     chunks = list(iter(capture.next_chunk, None))
     assert canonical(StateMachine.restore(chunks)) == expected != canonical(cell.machine)
 

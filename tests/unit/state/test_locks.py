@@ -176,6 +176,19 @@ def test_an_acquire_after_the_delay_needs_no_tick_and_keeps_the_order(cell):
     assert applied.lock_changes == [LockChange(b, "/l", first, HELD, applied.revision)]
 
 
+def test_a_delay_that_is_prolonged_outlasts_a_leap_of_time(cell):
+    a, b = cell.open(), cell.open()
+    cell.acquire(a, "/l", delay=500)
+    cell.expire(a)
+    cell.acquire(b, "/held")
+    cell.acquire(b, "/l")
+    cell.now += 100 + 60_000
+    assert cell.internal(ops.PROLONG_DELAYS, 60_000).value == 1
+    assert cell.machine.next_due_ms() == cell.now + 400
+    assert not cell.tick(399).lock_changes
+    assert cell.tick(1).lock_changes
+
+
 def test_break_lifts_the_delay(cell):
     a, b = cell.open(), cell.open()
     cell.acquire(a, "/l", delay=500)

@@ -29,6 +29,7 @@ INTERNAL = {
     ops.OPEN_SESSION: [b"pw", 5000, "name", "address"],
     ops.EXPIRE_SESSION: [5],
     ops.TICK: [],
+    ops.PROLONG_DELAYS: [5],
     ops.END_SESSION: [5, "why"],
 }
 

@@ -39,6 +39,7 @@ OPERATIONS = {
     "EXPIRE_SESSION": 65,
     "TICK": 66,
     "END_SESSION": 67,
+    "PROLONG_DELAYS": 69,
     "RAISE_VERSION": 68,
     "SET_ACL": 80,
     "CREATE_ACL": 81,

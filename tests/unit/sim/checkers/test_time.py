@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import pytest
 
+from coordsvc.base.vocabulary import ops
 from coordsvc.raft.messages import COMMAND, NOOP, Entry
+from coordsvc.replica.codec import internal_command
 from tests.sim.checkers.time import SLACK, ClusterTimeChecker
 from tests.sim.verdicts import WrongResult
 from tests.sim.world import MS, SECOND
 
 
-def command(stamp_ms: int) -> list[Entry]:
-    return [(1, COMMAND, stamp_ms, b"")]
+def command(stamp_ms: int, prolonged_ms: int = 10**9) -> list[Entry]:
+    return [(1, COMMAND, stamp_ms, internal_command(ops.PROLONG_DELAYS, 1, prolonged_ms))]
 
 
 def test_stamps_may_go_on_a_little_faster_than_time() -> None:
@@ -38,6 +42,16 @@ def test_one_that_has_just_started_knows_the_calendar_only() -> None:
     checker.told("n3")
     with pytest.raises(WrongResult, match="n3 stamps"):
         checker.stamped("n3", command(9_000_000 + 4_000 + SLACK // MS), now=2 * SECOND)
+
+
+@pytest.mark.parametrize(("prolonged_ms", "is_enough"), [(3_999_000, True), (3_990_000, False)])
+def test_even_that_one_must_prolong_lock_delays_by_its_leap(prolonged_ms, is_enough) -> None:
+    checker = ClusterTimeChecker(drift_ppm_max=200)
+    checker.stamped("n1", command(5_000_000), now=0)
+    checker.restarted("n2")
+    entries = [(1, NOOP, 5_000_000, b""), *command(9_000_000, prolonged_ms)]
+    with nullcontext() if is_enough else pytest.raises(WrongResult, match="n2 leaps"):
+        checker.stamped("n2", entries, now=SECOND)
 
 
 def test_what_is_no_command_has_no_stamp_of_its_own() -> None:
