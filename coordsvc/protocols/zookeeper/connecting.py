@@ -93,7 +93,7 @@ class Connecting:
             return False
         # Else it could lapse while this is on its way into the log: behind the welcome.
         replica.touch(known.id, replica.now)
-        self._sure_until = replica.now + known.timeout_ms // DOUBT_SHARE
+        self._sure_until = replica.now + min(known.timeout_ms, self.timeout_ms) // DOUBT_SHARE
         replica.enter(
             talk,
             ops.ATTACH_SESSION,

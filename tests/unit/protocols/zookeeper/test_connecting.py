@@ -141,10 +141,10 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
         assert touched == due
 
 
-def taken_over_slowly(house, ms):
-    """Return who takes a session of 4 s over with one of 40, while the disk needs so long."""
-    old, again = house.guest(timeout=4_000), Guest(house)
-    again.greet(session=old.session, password=old.password, timeout=40_000)
+def taken_over_slowly(house, ms, before=4_000, after=40_000):
+    """Return who takes a session over with another timeout, while the disk needs so long."""
+    old, again = house.guest(timeout=before), Guest(house)
+    again.greet(session=old.session, password=old.password, timeout=after)
     replica, writes = house.replica, 0
     for _ in range(ms // 50):
         house.now += 50
@@ -155,7 +155,7 @@ def taken_over_slowly(house, ms):
     replica.persisted(house.now)
     writes += len(replica.take_effects(house.now, house.now).writes) - 1
     replica.catch_up(house.now)
-    assert house.machine.sessions.by_id[old.session].timeout_ms == 40_000
+    assert house.machine.sessions.by_id[old.session].timeout_ms == after
     told_at_once = again.sent()
     for _ in range(writes):
         replica.persisted(house.now)
@@ -170,9 +170,10 @@ def test_a_session_that_lapses_while_it_is_taken_over_is_never_said_to_stand(hou
 
 
 @pytest.mark.parametrize(("ms", "waits"), [(1_000, False), (2_000, True)])
-def test_one_that_is_taken_over_slowly_is_confirmed_first(house, ms, waits):
-    again, told_at_once = taken_over_slowly(house, ms)
+@pytest.mark.parametrize(("before", "after"), [(4_000, 40_000), (40_000, 4_000)])
+def test_one_that_is_taken_over_slowly_is_confirmed_first(house, ms, waits, before, after):
+    again, told_at_once = taken_over_slowly(house, ms, before, after)
     assert bool(told_at_once) != waits
     (frame,) = told_at_once + again.frames()
-    assert records.read_connect_response(Reader(frame)).timeout_ms == 40_000
+    assert records.read_connect_response(Reader(frame)).timeout_ms == after
     assert again.create("/a").error == 0
