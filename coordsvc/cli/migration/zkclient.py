@@ -91,6 +91,7 @@ class ZkClient:
         """What watches have told; the owner takes them from the left."""
         self.last_zxid = 0
         self._session = _NO_SESSION
+        self._is_in_doubt = False  # something was asked and not answered
 
     # ------------------------------------------------------------------ the connection
 
@@ -163,7 +164,7 @@ class ZkClient:
             welcome = self._greet(place, _NO_SESSION)
         if welcome.timeout_ms <= 0:
             raise ZkGone("the session was refused")
-        self._session = welcome
+        self._session, self._is_in_doubt = welcome, False
         self._timeout_s = welcome.timeout_ms / 1000
         for scheme, secret in self._credentials:
             self._authenticate(scheme, secret)
@@ -180,6 +181,19 @@ class ZkClient:
         if self._socket is not None:
             self._socket.close()
             self._socket = None
+
+    def void_unanswered(self) -> bool:
+        """See that nothing unanswered can still be done; False if no server confirms that.
+
+        The session is taken up at the next server: this one may hold it back, and a farewell too.
+        """
+        if self._is_in_doubt:
+            self._servers.rotate(-1)
+            try:
+                self.connect(0.0)
+            except (ZkGone, ZkDenied):
+                return False
+        return True
 
     def end(self) -> None:
         """End the session and the connection."""
@@ -200,6 +214,7 @@ class ZkClient:
 
         """
         replies: list[Reply] = []
+        self._is_in_doubt = True
         sizes: deque[int] = deque()  # of the frames that wait for their answers
         for request in requests:
             while sizes and (len(sizes) >= WINDOW or sum(sizes) >= WINDOW_BYTES):
@@ -210,6 +225,7 @@ class ZkClient:
             sizes.append(len(frame))
         while sizes:
             replies.append(self._answer_to(sizes))
+        self._is_in_doubt = False
         return replies
 
     def _answer_to(self, sizes: deque[int]) -> Reply:

@@ -170,6 +170,8 @@ def zookeeper(
     except ZkDenied as error:
         raise Failure(str(error), exits.DENIED) from None
     finally:
+        if not target.void_unanswered():
+            options.say("a last write may still be made, until this session has expired (30 s)")
         source.end()
         target.end()
     _conclude(mirror.report, options, report)

@@ -103,6 +103,22 @@ def test_the_session_is_taken_up_first_which_voids_what_is_still_on_its_way(serv
     assert server.asked_for == [0, id(server.fake)] + ([] if stands else [0])
 
 
+def test_what_is_unanswered_is_voided_at_the_next_server(server):
+    with Server(server.fake) as other:
+        client = ZkClient([server.address, other.address])
+        client.connect(1.0)
+        client.ask([get("/")])
+        assert client.void_unanswered()
+        assert other.asked_for == [], "nothing is unanswered"
+        server.drop_after = 0
+        with pytest.raises(ZkGone):
+            client.ask([create("/a", b"")])
+        assert client.void_unanswered()
+        assert client.void_unanswered()
+        assert (server.asked_for, other.asked_for) == ([0], [id(server.fake)])
+        client.end()
+
+
 def test_the_next_server_is_tried_until_patience_ends(server):
     client = ZkClient([("127.0.0.1", 1), server.address])
     client.connect(1.0)

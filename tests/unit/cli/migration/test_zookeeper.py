@@ -3,6 +3,7 @@ import os
 import signal
 import threading
 import time
+from unittest import mock
 
 import pytest
 from click.testing import CliRunner
@@ -172,3 +173,17 @@ def test_a_service_is_not_copied_into_itself(trees):
         result = run(f"127.0.0.1:{another_of_it.address[1]}", there, "/app", "--to", "/x/y")
     assert "the source is the target" in str(result.exception)
     assert set(source.nodes) == {"/", "/app", "/app/a"}
+
+
+def test_it_says_so_if_a_last_write_cannot_be_ruled_out(monkeypatch):
+    def lose_the_target(mirror):
+        there.close()
+        mirror_sweep(mirror)
+
+    source, mirror_sweep = FakeZooKeeper(), module.Mirror.sweep
+    source.put("/app/a", b"1")
+    monkeypatch.setattr(module.Mirror, "sweep", lose_the_target)
+    monkeypatch.setattr(following.Runner, "_reconnect", mock.Mock(side_effect=KeyboardInterrupt))
+    with Server(source) as first, Server(FakeZooKeeper()) as there:
+        result = run(f"127.0.0.1:{there.address[1]}", f"127.0.0.1:{first.address[1]}", "/app")
+    assert "a last write may still be made" in result.stderr
