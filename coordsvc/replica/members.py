@@ -232,7 +232,7 @@ class Members:
         self._catching_up.clear()
         for token, waiting in list(self._waiting.items()):
             if waiting.passed_on:
-                text = "the leader has changed: look at the members before you ask again"
+                text = "the leader has changed: it may have been made, or may still be"
                 self._fail(token, Fault.OUTCOME_UNKNOWN, text)
         self._leader = leader
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from http import HTTPStatus
 from typing import Final
 
 from aiohttp import web
 
 from coordsvc.base.ids import Index
-from coordsvc.raft.messages import MemberInfo
+from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.replica.changes import (
     ANY_REVISION,
     Fault,
@@ -90,10 +90,20 @@ class Members:
         text = text_in(body, "member", "")
         new = _info(text, joins=True) if text else None
         old, meant = request.match_info["id"], _revision_in(body)
+        return await self._made_from_here(
+            request, lambda members: replacement_of(members, old, new), meant
+        )
+
+    async def _made_from_here(
+        self, request: web.Request, plan: Callable[[Membership], MembersChange], meant: Index
+    ) -> web.Response:
+        """Have a change made only to the membership known here, of which this may be an old one.
+
+        So it means what was planned, and one that waits in a link cannot undo a later one.
+        """
         raft, tries = self._server.replica.raft, 0
-        # What a replacement is depends on the membership, of which this node may know an old one.
         while True:
-            known, change = raft.membership_index, replacement_of(raft.membership, old, new)
+            known, change = raft.membership_index, plan(raft.membership)
             if meant not in (ANY_REVISION, known):
                 text = f"the membership is at revision {known} here, not {meant}"
                 return self._told(request, change, MembersOutcome(Fault.BAD_VERSION, text, known))
@@ -105,6 +115,8 @@ class Members:
     async def _made(
         self, request: web.Request, change: MembersChange, revision: Index
     ) -> web.Response:
+        if revision == ANY_REVISION:
+            return await self._made_from_here(request, lambda _: change, revision)
         return self._told(request, change, await self._outcome_of(change, revision))
 
     async def _outcome_of(self, change: MembersChange, revision: Index) -> MembersOutcome:

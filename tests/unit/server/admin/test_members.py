@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from unittest import mock
 
 import pytest
 
 from coordsvc.raft.messages import MemberInfo
-from coordsvc.replica.changes import MembersChange
+from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
 
 PATH = "/v1/cluster/members"
 
@@ -94,3 +95,21 @@ async def test_changes_are_for_those_who_may(node):
         await node.http.post(f"{PATH}/n1/replace", headers=headers),
     ):
         assert answer.status == 403
+
+
+async def test_an_order_that_was_held_up_does_not_undo_later_ones(node):
+    replica, held = node.server.replica, []
+    body = {"member": "n2=127.0.0.1:1/2/3", "votes": False}
+
+    def hold(_replica, change, answer):
+        held.append(change)
+        answer(MembersOutcome(Fault.OUTCOME_UNKNOWN, "it waits in a link", 0))
+
+    with mock.patch.object(type(replica), "change_members", hold):
+        assert (await node.http.post(PATH, json=body)).status == 504
+    assert (await node.http.post(PATH, json=body)).status == 200
+    assert (await node.http.delete(f"{PATH}/n2")).status == 200
+    late = asyncio.get_running_loop().create_future()
+    replica.change_members(*held, late.set_result)
+    node.server.driver.schedule()
+    assert (await late).fault is Fault.BAD_VERSION
