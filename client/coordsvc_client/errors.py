@@ -161,7 +161,7 @@ class Compacted(CoordError):
 class OutcomeUnknown(CoordError):
     """The change may have taken effect, or may still; nobody could be asked in time.
 
-    Once a later write of this client is answered it can no longer. A read does not settle it.
+    Once a later write of this client succeeds it can no longer. A read does not settle it.
     """
 
     default_code = codes.OUTCOME_UNKNOWN

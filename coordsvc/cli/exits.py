@@ -63,7 +63,7 @@ _TEXTS: Final = {
     codes.NOT_EMPTY: "has children (-r removes them too)",
     codes.LOCKED: "is locked",
     codes.STALE_TOKEN: "the lock is no longer held with this token",
-    codes.OUTCOME_UNKNOWN: "no answer in time; it may have been done",
+    codes.OUTCOME_UNKNOWN: "no answer in time; it may have been done, or may still be",
     codes.TIMED_OUT: "no answer in time; nothing was done",
     codes.QUOTA_EXCEEDED: "a quota forbids it",
     codes.CURSOR_LOST: "changed while it was listed; try again",

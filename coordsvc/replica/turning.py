@@ -259,7 +259,7 @@ class Turning:
         if leader == self.node:
             logged_ms = self.raft.last_stamp_ms
             self.cluster_time.lead(now, logged_ms)
-            self._cluster_ms(now)
+            self._cluster_ms(now)  # the last stamp may have come since it was last read
             self._due.lead(self.machine, now, self.cluster_time.unproven_ms(logged_ms))
             self.health.upgrade.lead()
             self._housekeeping_at = now

@@ -54,8 +54,8 @@ SINCE: Final[dict[int, int]] = {
     ops.PROLONG_DELAYS: 11,
 }
 """The version that brought an operation, by the operation's number; none: the first one."""
-NOT_YET: Final = "that cannot be done until all members are up, and upgraded"
-"""What is said to who asks for an operation that the state has not yet."""
+NOT_YET: Final = "until all members are up, and upgraded, a lock is broken without a token only"
+"""Said to who asks for an operation that the state has not yet: no other gets so far."""
 
 _RAISE_HEAD: Final[bytes] = msgpack.packb([0, [ops.RAISE_VERSION, 0, 0, 0]])[:4]
 

@@ -148,16 +148,16 @@ def test_nothing_that_another_tells_is_proven():
     assert time.unproven_ms(80_000) == 10_000
 
 
-@pytest.mark.parametrize("is_restarted", [True, False])
-def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(is_restarted):
-    cluster = Cluster(known=True)
+@pytest.mark.parametrize(("names", "is_restarted"), [("abc", True), ("a", True), ("abc", False)])
+def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(names, is_restarted):
+    cluster = Cluster(names, known=True)
     holder = cluster.client(cluster.leader, timeout_ms=1_000)
     holder.do(ops.ACQUIRE, "/l", False, True, 10_000, "")
     cluster.advance(1_100)
     began = cluster.now - 100
-    for name in "abc" if is_restarted else [cluster.leader]:
+    for name in names if is_restarted else [cluster.leader]:
         cluster.stop(name)
-    for name in "abc" if is_restarted else "":
+    for name in names if is_restarted else "":
         cluster.members[name].wall_skew_ms = HOUR
         cluster.start(name)
     cluster.advance(3_000)
