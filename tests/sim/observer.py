@@ -294,22 +294,20 @@ class Observer:
             if change.state == ops.GONE:
                 table.gone(change.path, request=change.request)
                 del claims.by_request[change.request]
+        grants = [(c.request, c.token) for c in applied.lock_changes if c.state == ops.HELD]
         if fresh and request[0] == ops.ACQUIRE:
             path, shared, delay_ms = request[3], bool(request[4]), request[6]
             assert isinstance(path, str)
             assert isinstance(delay_ms, int)
-            claim = claims.by_request[index] = _Claim(path, applied.session, delay_ms)
+            claims.by_request[index] = _Claim(path, applied.session, delay_ms)
             table.asked(path, request=index, session=applied.session, shared=shared)
             match applied.value:
                 case [ops.HELD, _, int(token), _]:
-                    claim.held = True
-                    table.granted(path, request=index, token=token, stamp_ms=stamp)
-        for change in applied.lock_changes:
-            if change.state == ops.HELD:
-                claims.by_request[change.request].held = True
-                table.granted(
-                    change.path, request=change.request, token=change.token, stamp_ms=stamp
-                )
+                    grants.append((index, token))  # behind those whose delay it finds to be over
+        for number, token in grants:
+            granted = claims.by_request[number]
+            granted.held = True
+            table.granted(granted.path, request=number, token=token, stamp_ms=stamp)
 
 
 def _plain(value: Value) -> Value:
