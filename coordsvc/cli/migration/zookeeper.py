@@ -22,6 +22,7 @@ from coordsvc.cli.migration.report import Report
 from coordsvc.cli.migration.target import ensure_parents
 from coordsvc.cli.migration.zkclient import Credentials, ZkClient, ZkDenied, ZkGone
 from coordsvc.cli.shared import Failure, Shared, parameters, shared
+from coordsvc.cli.streams import tell
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc_client.dialing import host_and_port
 
@@ -170,11 +171,20 @@ def zookeeper(
     except ZkDenied as error:
         raise Failure(str(error), exits.DENIED) from None
     finally:
-        if not target.void_unanswered():
-            options.say("a last write may still be made, until this session has expired (30 s)")
-        source.end()
-        target.end()
+        _end(source, target)
     _conclude(mirror.report, options, report)
+
+
+def _end(source: ZkClient, target: ZkClient) -> None:
+    """End both sessions. If a write may still come, say so: also when interrupted once more."""
+    is_settled = False
+    try:
+        is_settled = target.void_unanswered()
+    finally:
+        if not is_settled:
+            tell("a last write may still be made, until this session has expired (30 s)")
+    source.end()
+    target.end()
 
 
 def _open(source: ZkClient, target: ZkClient, top: str, place: str, *, dry_run: bool) -> None:

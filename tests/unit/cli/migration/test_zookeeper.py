@@ -187,3 +187,11 @@ def test_it_says_so_if_a_last_write_cannot_be_ruled_out(monkeypatch):
     with Server(source) as first, Server(FakeZooKeeper()) as there:
         result = run(f"127.0.0.1:{there.address[1]}", f"127.0.0.1:{first.address[1]}", "/app")
     assert "a last write may still be made" in result.stderr
+
+
+def test_also_if_it_is_interrupted_as_it_tries_to_and_is_to_be_quiet(trees, monkeypatch):
+    *_, there, here = trees
+    interrupted = mock.Mock(side_effect=KeyboardInterrupt)
+    monkeypatch.setattr(module.ZkClient, "void_unanswered", interrupted)
+    with mock.patch.object(module.ZkClient, "connect", interrupted):
+        assert "a last write may still be made" in run(here, there, "/app", "-q").stderr
