@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from http import HTTPStatus
+from time import monotonic
 from typing import Final
 
 from aiohttp import web
 
 from coordsvc.base.ids import Index
-from coordsvc.raft.messages import MemberInfo, Membership
+from coordsvc.raft.messages import MemberInfo
 from coordsvc.replica.changes import (
     ANY_REVISION,
     Fault,
@@ -19,7 +20,7 @@ from coordsvc.replica.changes import (
     replacement_of,
 )
 from coordsvc.replica.members import MemberView
-from coordsvc.server.admin.access import Access, changing
+from coordsvc.server.admin.access import Access, changing, require_caller
 from coordsvc.server.admin.asking import body_of, malformed, number_in, number_of, text_in
 from coordsvc.server.admin.problems import Problem
 from coordsvc.server.admin.views import Json
@@ -33,7 +34,7 @@ _STATUS_OF: Final[Mapping[Fault, HTTPStatus]] = {
     Fault.OUTCOME_UNKNOWN: HTTPStatus.GATEWAY_TIMEOUT,
 }
 """All other faults are conflicts."""
-_TRIES: Final = 20
+_TRYING_S: Final = 2.0
 _PAUSE_S: Final = 0.1
 """For a node that is behind to hear of the membership in force."""
 
@@ -90,34 +91,30 @@ class Members:
         text = text_in(body, "member", "")
         new = _info(text, joins=True) if text else None
         old, meant = request.match_info["id"], _revision_in(body)
-        return await self._made_from_here(
-            request, lambda members: replacement_of(members, old, new), meant
-        )
-
-    async def _made_from_here(
-        self, request: web.Request, plan: Callable[[Membership], MembersChange], meant: Index
-    ) -> web.Response:
-        """Have a change made only to the membership known here, of which this may be an old one.
-
-        So it means what was planned, and one that waits in a link cannot undo a later one.
-        """
-        raft, tries = self._server.replica.raft, 0
+        raft, until = self._server.replica.raft, monotonic() + _TRYING_S
+        # What a replacement is depends on the membership, of which this node may know an old one.
         while True:
-            known, change = raft.membership_index, plan(raft.membership)
+            known, change = raft.membership_index, replacement_of(raft.membership, old, new)
             if meant not in (ANY_REVISION, known):
                 text = f"the membership is at revision {known} here, not {meant}"
                 return self._told(request, change, MembersOutcome(Fault.BAD_VERSION, text, known))
-            outcome, tries = await self._outcome_of(change, known), tries + 1
-            if outcome.fault is not Fault.BAD_VERSION or tries == _TRIES:
+            outcome = await self._outcome_of(change, known)
+            if outcome.fault is Fault.BAD_VERSION:
+                await asyncio.sleep(_PAUSE_S)
+            if not _may_try_again(request, outcome, until):
                 return self._told(request, change, outcome)
-            await asyncio.sleep(_PAUSE_S)
 
     async def _made(
         self, request: web.Request, change: MembersChange, revision: Index
     ) -> web.Response:
-        if revision == ANY_REVISION:
-            return await self._made_from_here(request, lambda _: change, revision)
-        return self._told(request, change, await self._outcome_of(change, revision))
+        """Have a change made. It always names a membership, lest it undo a later one."""
+        if revision != ANY_REVISION:
+            return self._told(request, change, await self._outcome_of(change, revision))
+        until = monotonic() + _TRYING_S
+        outcome = await self._outcome_of(change, self._server.replica.raft.membership_index)
+        while _may_try_again(request, outcome, until):
+            outcome = await self._outcome_of(change, outcome.revision)
+        return self._told(request, change, outcome)
 
     async def _outcome_of(self, change: MembersChange, revision: Index) -> MembersOutcome:
         asked = MembersChange(change.add, change.promote, change.remove, revision)
@@ -159,6 +156,21 @@ class Members:
             "client_address": book.client(name) or None,
             "http_address": book.http(name) or None,
         }
+
+
+def _may_try_again(request: web.Request, outcome: MembersOutcome, until: float) -> bool:
+    """Tell whether an order met another membership, and is still fresh.
+
+    One that was held up is not: it may have been made elsewhere, and taken back.
+
+    Raises:
+        Refused: its caller has hung up.
+
+    """
+    if outcome.fault is not Fault.BAD_VERSION:
+        return False
+    require_caller(request)
+    return monotonic() < until
 
 
 def _info(text: str, *, joins: bool) -> MemberInfo:

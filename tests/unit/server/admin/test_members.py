@@ -9,6 +9,7 @@ import pytest
 
 from coordsvc.raft.messages import MemberInfo
 from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
+from tests.unit.server.tls.test_flights import until
 
 PATH = "/v1/cluster/members"
 
@@ -113,3 +114,28 @@ async def test_an_order_that_was_held_up_does_not_undo_later_ones(node):
     replica.change_members(*held, late.set_result)
     node.server.driver.schedule()
     assert (await late).fault is Fault.BAD_VERSION
+
+
+@pytest.mark.parametrize(
+    ("how", "asked"), [("prompt", [0, 77]), ("late", [0]), ("given up", [0])], ids=str
+)
+async def test_one_that_met_another_membership_is_sent_again_only_while_fresh(
+    node, monkeypatch, how, asked
+):
+    def refuse_the_first(_replica, change, answer):
+        seen.append(change.expected)
+        outcome = MembersOutcome(None if len(seen) > 1 else Fault.BAD_VERSION, "", 77)
+        asyncio.get_running_loop().call_later(0.2, answer, outcome)
+
+    seen = []
+    monkeypatch.setattr(type(node.server.replica), "change_members", refuse_the_first)
+    monkeypatch.setattr(type(node.server.replica.raft), "membership_index", 0)
+    monkeypatch.setattr("coordsvc.server.admin.members._TRYING_S", 0.1 if how == "late" else 60)
+    reader, writer = await asyncio.open_connection(node.http.host, node.http.port)
+    writer.write(f"DELETE {PATH}/n2 HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    await until(lambda: seen)
+    if how != "given up":
+        assert (b"200" if how == "prompt" else b"409") in await reader.readline()
+    writer.close()
+    await asyncio.sleep(0.5 if how == "given up" else 0)
+    assert seen == asked
