@@ -259,8 +259,11 @@ class Turning:
         if leader == self.node:
             logged_ms = self.raft.last_stamp_ms
             self.cluster_time.lead(now, logged_ms)
-            self._cluster_ms(now)  # the last stamp may have come since it was last read
-            self._due.lead(self.machine, now, self.cluster_time.unproven_ms(logged_ms))
+            time_ms = self._cluster_ms(now)
+            unproven_ms = self.cluster_time.unproven_ms(logged_ms)
+            self._due.lead(self.machine, now, unproven_ms)
+            if unproven_ms:  # at once: while it gathered, a membership could be stamped before it
+                self._proposals.propose(time_ms, now)
             self.health.upgrade.lead()
             self._housekeeping_at = now
         else:

@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.cluster_time import DRAWN_PER_MILLE, ClusterTime
+from coordsvc.state.parsing import read_entry
 from tests.unit.replica.conftest import WALL, Cluster
 
 HOUR = 3_600_000
@@ -164,6 +165,19 @@ def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(names, is_res
     while "/l" in cluster[cluster.leader].machine.locks.by_path:
         cluster.advance(50)
     assert 9_900 <= cluster.now - began <= (13_000 if is_restarted else 10_300)
+
+
+def test_the_entry_that_makes_up_for_a_leap_does_not_gather_with_others():
+    cluster = Cluster("a", known=True)
+    cluster.stop("a")
+    cluster.members["a"].boot()
+    replica = cluster.members["a"].replica
+    for _ in range(3):
+        replica.administer(ops.TICK, [], lambda _: None)
+    replica.wake(cluster.now)
+    replica.take_effects(cluster.now, WALL + HOUR, True)
+    (last,) = replica.raft.entries(replica.raft.last_index, replica.raft.last_index)
+    assert read_entry(last[3])[3][0] == ops.PROLONG_DELAYS
 
 
 @given(
