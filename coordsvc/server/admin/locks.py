@@ -99,7 +99,7 @@ class Locks:
         else:
             applied = await self._local.order(ops.BREAK, path, note, check=check)
         self._log.warning(
-            "lock broken by an operator",
+            "lock broken by an operator" if applied.code == codes.OK else "lock not broken",
             path=path, by=request.remote, note=note, code=applied.code, holders=applied.value,
         )  # fmt: skip
         if applied.code == codes.STALE_TOKEN:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from unittest import mock
 
 import pytest
 
@@ -89,9 +90,12 @@ async def test_breaking_a_lock_gives_it_to_the_next(node):
 async def test_a_break_that_names_a_token_is_safe_to_repeat(node):
     token = await node.acquire("/l", await node.open_session("one"))
     await node.acquire("/l", await node.open_session("two"))
-    first, second = [
-        await node.http.post("/v1/locks/l/break", json={"token": token}) for _ in range(2)
-    ]
+    with mock.patch.object(type(node.server.log), "warning") as warning:
+        first, second = [
+            await node.http.post("/v1/locks/l/break", json={"token": token}) for _ in range(2)
+        ]
+    said = [call.args[0] for call in warning.call_args_list]
+    assert said == ["lock broken by an operator", "lock not broken"]
     assert (first.status, await first.json()) == (200, {"path": "/l", "broken": 1})
     assert (second.status, (await second.json())["code"]) == (409, "stale_token")
     for none in (None, "", True):
