@@ -234,7 +234,7 @@ class Replica(Turning):
 
     def chunk_failed(self, store: StoreChunk) -> None:
         """A piece could not be stored, or the whole not be loaded: the leader starts over."""
-        self.snapshots.receiver.failed()
+        self.snapshots.not_stored(self._effects)
         self._log.warning("snapshot refused", peer=store.peer, index=store.meta.index)
         if self.health.halted:
             self.health.condemn(self.now)

@@ -25,8 +25,9 @@ class SnapshotTraffic:
     """One replica's snapshots, its own and others'. What is to be done goes into `effects`."""
 
     __slots__ = (
-        "_fed", "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_relief_at", "_sender",
-        "_short_of_room", "_unvouched", "_waiting", "compaction", "held", "look_at", "receiver",
+        "_early", "_fed", "_keeps_more", "_nodes_held", "_nodes_taken", "_raft", "_receiver",
+        "_relief_at", "_sender", "_short_of_room", "_unvouched", "_waiting", "compaction", "held",
+        "look_at",
     )  # fmt: skip
 
     def __init__(self, raft: RaftNode, compaction: Compaction) -> None:
@@ -46,10 +47,12 @@ class SnapshotTraffic:
         """Whether log was kept for a follower that the latest snapshot would have let go."""
         self._fed: dict[NodeId, None] = {}
         """Followers that were sent a snapshot, and have not yet been found to have caught up."""
+        self._receiver = Receiver()
+        self._early: tuple[NodeId, SnapshotChunk] | None = None
+        """A first piece that came while another snapshot's was being stored."""
         self.compaction = compaction
         self.look_at: Index = 0
         """The revision at which the log may be too long, if much is written."""
-        self.receiver = Receiver()
         self.held = False
         """Members differ and nobody knows who is right: send nothing that could spread a wrong
         state. Transfers stall, and are begun again some time later."""
@@ -277,15 +280,32 @@ class SnapshotTraffic:
     # Taking one in.
 
     def on_chunk(self, peer: NodeId, message: SnapshotChunk, effects: Effects) -> None:
-        """A piece has come: store it if it is the next one, else say how far we are."""
-        if self.receiver.wants(peer, message.meta, message.offset):
+        """A piece has come: store it if it is the next one, else say how far we are.
+
+        One that begins another snapshot waits for the disk: its sender does not repeat it.
+        """
+        if self._receiver.is_storing_another(peer, message.meta):
+            if message.offset == 0 and message.term >= self._raft.term:  # not a deposed leader's
+                self._early = peer, message
+        elif self._receiver.wants(peer, message.meta, message.offset):
             effects.store_chunk.append(
                 StoreChunk(peer, message.meta, message.offset, message.total, message.data)
             )
-        elif held := self.receiver.held(peer, message.meta):
+        elif held := self._receiver.held(peer, message.meta):
             effects.send.append((peer, SnapshotAck(message.meta.index, held)))
 
     def stored(self, store: StoreChunk, effects: Effects) -> None:
         """A piece is written; ask for the next one."""
-        offset = self.receiver.stored(len(store.data))
+        offset = self._receiver.stored(len(store.data))
         effects.send.append((store.peer, SnapshotAck(store.meta.index, offset)))
+        self._take_early(effects)
+
+    def not_stored(self, effects: Effects) -> None:
+        """Writing, verifying or loading failed: nothing of that snapshot is here any more."""
+        self._receiver.failed()
+        self._take_early(effects)
+
+    def _take_early(self, effects: Effects) -> None:
+        if self._early is not None:
+            (peer, message), self._early = self._early, None
+            self.on_chunk(peer, message, effects)

@@ -162,6 +162,10 @@ class Receiver:
         self._busy = True
         return True
 
+    def is_storing_another(self, sender: NodeId, meta: SnapshotMeta) -> bool:
+        """Tell whether a piece of another file is being written, or that file loaded."""
+        return self._busy and (sender, meta.index) != (self._sender, self._index)
+
     def held(self, sender: NodeId, meta: SnapshotMeta) -> int:
         """Return how much of this sender's snapshot is already here: it may go on from there."""
         if self._busy or (sender, meta.index) != (self._sender, self._index):

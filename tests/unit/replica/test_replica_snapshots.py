@@ -154,6 +154,22 @@ def test_an_interrupted_snapshot_goes_on_although_there_are_newer_ones(halfway, 
     assert halfway.replica.applied == cluster[cluster.leader].applied
 
 
+def test_a_new_leader_need_not_repeat_a_snapshot_that_came_while_the_disk_was_busy(halfway):
+    cluster = halfway.cluster
+    halfway.hold_chunks = True
+    cluster.rejoin(halfway.name)
+    cluster.advance(200)
+    heir = next(name for name in cluster.followers if name != halfway.name)
+    assert cluster[cluster.leader].hand_over(cluster.now, heir)
+    cluster.advance(500)
+    assert cluster[heir].snapshots.sent_to() == [halfway.name]
+    assert [each.meta.index for each in halfway.chunks] == [halfway.index]
+    halfway.hold_chunks = False
+    cluster.advance(500)
+    assert halfway.replica.applied == cluster[heir].applied
+    assert halfway.replica.machine.digest == cluster[heir].machine.digest
+
+
 def test_who_comes_back_late_is_sent_the_latest(halfway):
     cluster = halfway.cluster
     cluster.advance(PATIENCE_MS + 100)

@@ -450,3 +450,31 @@ def test_pieces_are_stored_and_acknowledged(traffic, effects):
     assert effects.send == [("a", SnapshotAck(50, 3))]
     traffic.on_chunk("a", chunk, effects)
     assert effects.send[1:] == [("a", SnapshotAck(50, 3))], "go on from here"
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_latest_first_piece_of_another_snapshot_waits_for_the_disk(traffic, effects, fails):
+    newer, newest = SnapshotMeta(60, 1, MEMBERS), SnapshotMeta(70, 1, MEMBERS)
+    traffic.on_chunk("a", SnapshotChunk(4, META, 0, 6, b"abc"), effects)
+    traffic.on_chunk("a", SnapshotChunk(4, newer, 0, 6, b"def"), effects)
+    traffic.on_chunk("a", SnapshotChunk(4, newest, 0, 6, b"ghi"), effects)
+    (first,) = effects.store_chunk
+    if fails:
+        traffic.not_stored(effects)
+    else:
+        traffic.stored(first, effects)
+    assert effects.store_chunk == [first, StoreChunk("a", newest, 0, 6, b"ghi")]
+    effects.send.clear()
+    traffic.stored(effects.store_chunk[1], effects)
+    assert effects.send == [("a", SnapshotAck(70, 3))]
+    assert len(effects.store_chunk) == 2
+
+
+@pytest.mark.parametrize(("term", "offset"), [(3, 0), (4, 3)], ids=["deposed", "not the first"])
+def test_a_stray_piece_does_not_take_the_place_of_one_that_waits(traffic, effects, term, offset):
+    newer = SnapshotMeta(60, 1, MEMBERS)
+    traffic.on_chunk("a", SnapshotChunk(4, META, 0, 6, b"abc"), effects)
+    traffic.on_chunk("a", SnapshotChunk(4, newer, 0, 6, b"def"), effects)
+    traffic.on_chunk("c", SnapshotChunk(term, META, offset, 6, b"xyz"), effects)
+    traffic.stored(effects.store_chunk[0], effects)
+    assert effects.store_chunk[1:] == [StoreChunk("a", newer, 0, 6, b"def")]
