@@ -12,10 +12,12 @@ class OtherCluster(Exception):
 class ClusterView:
     """The latest word on each; empty until a server has said it."""
 
-    __slots__ = ("leader", "leader_address", "name", "node", "node_address", "servers")
+    __slots__ = ("id", "leader", "leader_address", "name", "node", "node_address", "servers")
 
     def __init__(self) -> None:
         self.name: str = ""
+        self.id: int = 0
+        """By which servers tell whether they are of this cluster, or of another of its name."""
         self.node: str = ""
         """The server at the other end; empty while there is none."""
         self.node_address: str = ""
@@ -50,14 +52,18 @@ class ClusterView:
             raise OtherCluster(f"this server belongs to cluster {name}, not {self.name}")
         self.name, self.node = name, node
         self.node_address = more[2] if more[2:] and isinstance(more[2], str) else ""
-        self.receive_news(leader, address, more[1:])
+        # Also none: the cluster may have been restored from a backup that is older than its id.
+        self.id = more[3] if more[3:] and isinstance(more[3], int) else 0
+        self.receive_news(leader, address, more[1:2])
         return revision
 
     def receive_news(self, leader: str, address: str, rest: list[object]) -> None:
-        """Take who leads, and where the members are; a server of before says nothing of those."""
+        """Take who leads, where the members are, and the id; a server of before says less."""
         self.leader, self.leader_address = leader, address
         match rest:
             case [list(servers), *_] if servers:
                 self.servers = tuple(server for server in servers if isinstance(server, str))
             case _:
                 pass
+        if rest[1:] and isinstance(rest[1], int) and rest[1]:
+            self.id = rest[1]

@@ -129,6 +129,7 @@ class Conversation(Standing):
             self.client_name,
             self.credentials,
             self.cluster.name,
+            self.cluster.id,
         ]
         return Greeting(encode_frame(hello), session=self.session, at=now)
 

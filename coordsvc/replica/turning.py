@@ -177,7 +177,10 @@ class Turning:
         if not self.health.halted:
             machine, compaction = self.machine, self.snapshots.compaction
             if self._applying.due <= self.decided > machine.revision:
+                cluster_id = machine.cluster_id
                 self._applying.apply(machine, self.decided, now)
+                if machine.cluster_id != cluster_id:  # whoever came before was welcomed without
+                    self.desk.tell_who_leads(self.raft.leader, self.raft.term)
                 self._log_may_be_long |= machine.revision >= self.snapshots.look_at
                 if self._regime[0] != self.node:
                     self._applying.put_off(machine.revision, self.decided, self.desk, self.reads)

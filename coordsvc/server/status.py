@@ -14,6 +14,7 @@ def native_status(server: Server) -> Value:
     return [
         ["node", replica.node],
         ["cluster", server.settings.cluster],
+        ["cluster_id", machine.cluster_id],
         ["version", __version__],
         ["role", raft.role.value],
         ["leader", raft.leader or ""],

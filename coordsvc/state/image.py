@@ -40,6 +40,8 @@ _LOCK: Final = 3
 _CONTAINER: Final = 4
 _EVENT: Final = 5
 _END: Final = 6
+_CLUSTER: Final = 7
+"""Not in the header: an older program reads that whole before it looks at the version."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +58,7 @@ class Parts:
     locks: LockTable
     expiry: Expiry
     history: History
+    cluster_id: int = 0
 
 
 def _node_row(path: str, node: Znode) -> Row:
@@ -88,6 +91,7 @@ class Capture:
         self.version: int = parts.version
         self._tree, self._sessions, self._locks = parts.tree, parts.sessions, parts.locks
         oldest = parts.version == versions.OLDEST
+        self._cluster_id = parts.cluster_id
         self._event_fields = rows.EVENT_FIELDS_1 if oldest else None
         parts.sessions.sweep = Sweep(parts.sessions.by_id, _session_row)
         parts.locks.sweep = Sweep(parts.locks.by_path, _lock_row)
@@ -133,6 +137,9 @@ class Capture:
     ) -> Iterator[bytes]:
         yield header
         count = 0
+        if self._cluster_id:
+            count += 1
+            yield pack((_CLUSTER, self._cluster_id))
         for sweep in self._sweeps:
             row = sweep.take()
             while row is not None:
@@ -195,6 +202,7 @@ class _Loader:
         self._locks: list[tuple[str, Lock]] = []
         self._expiry = Expiry()
         self._history = History()
+        self._cluster_id = 0
 
     def load(self, arrays: Iterator[list[object]]) -> Parts:
         magic, version, revision, time_ms, digest, compacted = next(arrays, [None] * 6)
@@ -235,6 +243,9 @@ class _Loader:
             self._expiry.containers.set(rows.as_str(path), rows.as_int(due_ms))
         elif tag == _EVENT:
             self._history.append(rows.event_from(row))
+        elif tag == _CLUSTER:
+            (cluster_id,) = row
+            self._cluster_id = rows.as_int(cluster_id)
         else:
             raise ValueError(f"unknown row {tag}")
 
@@ -254,8 +265,8 @@ class _Loader:
         for path, lock in self._locks:
             locks.load(path, lock)
         self._expiry.rebuild(tree, locks.by_path)
-        expiry, history = self._expiry, self._history
-        return Parts(version, revision, time_ms, digest, tree, sessions, locks, expiry, history)
+        tables = tree, sessions, locks, self._expiry, self._history
+        return Parts(version, revision, time_ms, digest, *tables, self._cluster_id)
 
 
 def _id_of(session: Session) -> SessionId:

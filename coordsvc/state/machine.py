@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits, paths
@@ -67,6 +68,8 @@ class StateMachine:
         """The index of the last entry applied."""
         self.time_ms: Millis = parts.time_ms
         """Cluster time: the largest stamp seen."""
+        self.cluster_id = parts.cluster_id
+        """The cluster time at which version 12 began to run here; 0 before. A restore keeps it."""
         self._digest = _digest_of(parts.version, parts.digest)
         self.tree = parts.tree
         self.sessions = parts.sessions
@@ -212,6 +215,7 @@ class StateMachine:
                 self.locks,
                 self.expiry,
                 self.history,
+                self.cluster_id,
             )
         )
 
@@ -219,7 +223,7 @@ class StateMachine:
         """Return what tells how far this state has come, and holds nothing: not to be read."""
         parts = _nothing(self.version, self.revision, self.time_ms, self.digest)
         parts.history.forget(self.revision)  # or it would pass for that of a new cluster
-        return StateMachine(parts)
+        return StateMachine(replace(parts, cluster_id=self.cluster_id))
 
     @classmethod
     def restore(cls, chunks: Iterable[bytes]) -> StateMachine:
@@ -365,6 +369,8 @@ class StateMachine:
         version = versions.wanted(request)
         if version > self.version:
             self._set_version(version)
+        if self.version >= versions.CLUSTER_HAS_ID and not self.cluster_id:
+            self.cluster_id = max(self.time_ms, 1)
         return codes.OK, self.version
 
     def _set_version(self, version: int) -> None:

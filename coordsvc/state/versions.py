@@ -20,7 +20,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 11
+NEWEST: Final = 12
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
@@ -32,6 +32,7 @@ CZXID_IS_CHECKED: Final = 9
 QUOTA_TEXTS_ARE_SHORT: Final = 10
 HISTORY_COUNTS_ACLS: Final = 10
 REFUSAL_SPENDS_SERIAL: Final = 10
+CLUSTER_HAS_ID: Final = 12
 
 HISTORY: Final = {
     1: "the first one",
@@ -45,6 +46,7 @@ HISTORY: Final = {
     9: "CHECK_CZXID, a condition that tells a node from a later one of its name",
     10: "QUOTA_TEXT_BYTES_MAX; ACLs count in the history; no copy of a refused request is applied",
     11: "BREAK_TOKEN, a break that names its holder; PROLONG_DELAYS, where time may have leapt",
+    12: "the cluster id, which tells a cluster from another of its name",
 }
 """What each version brought."""
 

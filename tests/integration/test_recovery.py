@@ -15,7 +15,7 @@ import pytest
 from coordsvc.cli.force import PHRASE
 from coordsvc.cli.localcluster import take_ports
 from coordsvc.cli.localnode import STOPPED, LocalNode, NodePlan, members_text
-from coordsvc_client import connect
+from coordsvc_client import Timeout, connect
 from tests.integration.cluster import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -86,6 +86,21 @@ async def test_watchers_of_a_restored_cluster_read_anew_and_nothing_goes_back(tm
         async with client.lock("/lock") as lock:
             assert lock.token > token + 10**11, "tokens grow across the restore"
         await client.close()
+
+
+async def test_a_client_does_not_go_on_with_a_cluster_that_began_anew_in_place_of_its_own(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        async with connect(cluster.endpoints, timeout=2.0) as old:
+            seen = (await old.put("/old", b"")).mzxid
+            cluster.kill("n1")
+            shutil.rmtree(cluster.plans[0].folder)
+            await asyncio.to_thread(cluster.start)
+            async with connect(cluster.endpoints) as new:
+                while (await new.put("/new", b"")).mzxid <= seen:
+                    pass  # until then it is refused as one that has seen more
+                with pytest.raises(Timeout, match="another cluster that is called test too"):
+                    await old.put("/astray", b"")
+                assert not await new.exists("/astray")
 
 
 async def test_a_lost_majority_is_replaced_by_what_one_node_has(tmp_path):

@@ -47,6 +47,7 @@ from tests.samples import (
     story_v9,
     story_v10,
     story_v11,
+    story_v12,
 )
 from tests.samples.views import meta_view, plain, view
 
@@ -65,6 +66,7 @@ STORIES = {
     "v9": (story_v9.story, 8),
     "v10": (story_v10.story, 10),
     "v11": (story_v11.story, 15),
+    "v12": (story_v12.story, 6),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

@@ -171,10 +171,9 @@ class NativeConversation(Connection):
         needed = hello.last_revision
         if hello.session == ops.NO_SESSION:  # a session is opened behind what is decided anyway
             needed = max(needed, self._replica.decided)
-        if hello.cluster and not self._hall.is_called(hello.cluster):
+        if astray := self._hall.refusal_of(hello):
             # Else it would hear that its session has ended, or have its reads answered from here.
-            text = f"this server belongs to another cluster, {self._hall.cluster}"
-            self.rejected(codes.BAD_ARGUMENTS, text)
+            self.rejected(codes.BAD_ARGUMENTS, astray)
         elif self._replica.stopping:
             self.rejected(codes.STOPPING, "this server is stopping")
         elif self._replica.health.refusal:
@@ -337,6 +336,8 @@ class NativeConversation(Connection):
         elif isinstance(read, Watch):
             self._reading -= 1
             self._watch(read)
+        elif self._hello is not None and (astray := self._hall.refusal_of(self._hello)):
+            self.rejected(codes.BAD_ARGUMENTS, astray)  # a member that starts has no id at first
         elif isinstance(read, Attach):
             self._replica.attach(self, read.session, read.password)
         else:

@@ -23,6 +23,8 @@ class Hello:
     """`user:password`, for access rules; empty without."""
     cluster: str = ""
     """The name of the one that has served it so far; empty if none has."""
+    cluster_id: int = 0
+    """The id of that one; 0 if it has told none."""
 
 
 class HelloError(Exception):
@@ -55,6 +57,7 @@ def read_hello(value: object) -> Hello:
         ]:
             credentials = later[0] if later else b""
             cluster = later[1] if later[1:] else ""
+            cluster_id = later[2] if later[2:] else 0
         case _:
             raise HelloError(codes.BAD_FRAME, "a connection starts with HELLO")
     if ops.PROTOCOL_VERSION not in versions:
@@ -76,6 +79,8 @@ def read_hello(value: object) -> Hello:
         raise HelloError(codes.BAD_ARGUMENTS, "session, revision and timeout are not negative")
     if type(credentials) is not bytes or (credentials and b":" not in credentials):
         raise HelloError(codes.BAD_ARGUMENTS, "credentials are user:password")
-    if type(cluster) is not str:
-        raise HelloError(codes.BAD_ARGUMENTS, "a cluster's name is a text")
-    return Hello(session, password, timeout_ms, last_revision, client_name, credentials, cluster)
+    if type(cluster) is not str or type(cluster_id) is not int:
+        raise HelloError(codes.BAD_ARGUMENTS, "a cluster's name is a text, and its id a number")
+    return Hello(
+        session, password, timeout_ms, last_revision, client_name, credentials, cluster, cluster_id
+    )

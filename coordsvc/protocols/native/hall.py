@@ -11,9 +11,11 @@ from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
 from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.events import EventEncoder
+from coordsvc.protocols.native.greeting import Hello
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.codec import Names
 from coordsvc.replica.replica import Replica
+from coordsvc.replica.restoration import REVISION_BUMP
 from coordsvc.state.pages import Pages
 from coordsvc.watch.missed import Missed
 from coordsvc_client.wire import ops
@@ -62,9 +64,21 @@ class Hall:
         wanted_ms = wanted_ms or self.session_timeout_ms
         return min(max(wanted_ms, self.session_timeout_ms_min), self.session_timeout_ms_max)
 
-    def is_called(self, name: str) -> bool:
-        """Tell whether this is the cluster of that name, or was restored from it."""
-        return name == self.cluster or name in self.formerly()
+    def refusal_of(self, hello: Hello) -> str:
+        """Say why this is not the cluster that has served the client; nothing if it may be.
+
+        One that was restored since may be: its backup can be older than the id that was told.
+        """
+        if hello.cluster not in ("", self.cluster, *self.formerly()):
+            return f"this server belongs to another cluster, {self.cluster}"
+        machine = self.replica.machine
+        is_restored = machine.revision // REVISION_BUMP > hello.last_revision // REVISION_BUMP
+        if is_restored or not machine.cluster_id or hello.cluster_id in (0, machine.cluster_id):
+            return ""
+        return (
+            f"this server belongs to another cluster that is called {self.cluster} too (id"
+            f" {machine.cluster_id}, not {hello.cluster_id}); if that is meant, make a new client"
+        )
 
     def welcome(self, session: SessionId, password: bytes, timeout_ms: Millis) -> list[Value]:
         """Return the answer to HELLO."""
@@ -83,6 +97,7 @@ class Hall:
             list(self.formerly()),
             self.servers(),
             self.address_of(replica.node),
+            replica.machine.cluster_id,
         ]
 
     def news_of(self, leader: NodeId | None, term: Term) -> bytes:
@@ -90,7 +105,8 @@ class Hall:
         about = self.replica.desk.tellings, leader, term
         if about != self._news_about:
             address = self.address_of(leader) if leader else ""
-            self._news = pack([ops.LEADER, leader or "", address, term, self.servers()])
+            cluster_id = self.replica.machine.cluster_id
+            self._news = pack([ops.LEADER, leader or "", address, term, self.servers(), cluster_id])
             self._news_about = about
         return self._news
 

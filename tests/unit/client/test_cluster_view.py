@@ -46,6 +46,20 @@ def test_the_members_stay_known_where_news_names_none(view, rest):
     assert known(view) == ("one", "n1", "n1", "h1:1", ("h1:1", "h2:1"))
 
 
+@pytest.mark.parametrize(("rest", "cluster_id"), [([6], 6), ([0], 0), ([], 0), (["6"], 0)])
+def test_each_welcome_tells_the_id_or_that_there_is_none(view, rest, cluster_id):
+    view.id = 5
+    view.receive_welcome([8, "n2", "n2", "h2:1", "one", [], ["h2:1"], "h2:1", *rest])
+    assert view.id == cluster_id
+
+
+@pytest.mark.parametrize(("rest", "cluster_id"), [([6], 6), ([0], 5), ([], 5), (["6"], 5)])
+def test_the_id_stays_known_where_news_names_none(view, rest, cluster_id):
+    view.id = 5
+    view.receive_news("n1", "h1:1", [["h1:1"], *rest])
+    assert view.id == cluster_id
+
+
 @pytest.mark.parametrize("fields", [[], [7, "n1", "n2", "h2:1"], ["7", "n1", "n2", "h2:1", "one"]])
 def test_a_welcome_of_no_known_shape_breaks_the_protocol(fields):
     with pytest.raises(FrameError):

@@ -15,7 +15,7 @@ def test_a_greeting_that_opens_a_session_holds_requests_back_until_the_welcome()
     talk = Talk(client_name="me")
     talk.conversation.requests.mutate(ops.CLOSE, (), talk.done)
     talk.conversation.begin(0)
-    assert talk.sent() == [[0, "coordsvc", [1], 0, b"password-1", 10_000, 0, "me", b"", ""]]
+    assert talk.sent() == [[0, "coordsvc", [1], 0, b"password-1", 10_000, 0, "me", b"", "", 0]]
     talk.welcome()
     assert talk.sent() == [[ops.CLOSE, 1, 1]]
     assert talk.states == [State.CONNECTED]
@@ -30,7 +30,7 @@ def test_a_greeting_that_reattaches_is_followed_by_open_requests_and_a_ping(open
     assert talk.states == [State.CONNECTED, State.SUSPENDED]
     talk.conversation.begin(20)
     assert talk.sent(now=20) == [
-        [0, "coordsvc", [1], 77, b"given", 10_000, 50, "", b"", "c"],
+        [0, "coordsvc", [1], 77, b"given", 10_000, 50, "", b"", "c", 0],
         [ops.CLOSE, 1, 1],
     ]
     talk.welcome(now=30)

@@ -42,6 +42,18 @@ def test_an_entry_raises_the_version_and_never_lowers_it(cell):
     assert raise_to(cell, 1).value == cell.machine.version == 2
 
 
+def test_version_12_gives_the_cluster_an_id_that_stays(cell):
+    machine = cell.machine
+    raise_to(cell, 11)
+    assert machine.cluster_id == StateMachine.restore(cell.image()).cluster_id == 0
+    raise_to(cell, 12)
+    given = machine.time_ms
+    machine.apply(machine.revision + 1, given + 9, internal_command(ops.RAISE_VERSION, 0, 12))
+    assert machine.cluster_id == machine.stand_in().cluster_id == given > 0
+    assert StateMachine.restore(cell.image()).cluster_id == given
+    assert len(header_of(cell.image())) == 6, "or an older program would call the image damaged"
+
+
 def test_a_client_cannot_raise_it(cell):
     session = cell.open()
     assert raise_to(cell, "2").code == codes.MALFORMED

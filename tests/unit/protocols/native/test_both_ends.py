@@ -5,10 +5,11 @@ import pytest
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
+from coordsvc.replica.messages import Versions
 from coordsvc.state.pages import Pages
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.watching import RESYNC, Watch
-from coordsvc_client.wire import ops
+from coordsvc_client.wire import codes, ops
 from tests.unit.replica.conftest import Cluster
 
 
@@ -109,6 +110,61 @@ def test_a_watch_from_now_on_hears_nothing_of_long_ago(behind):
     cluster.settle()
     wire.run()
     assert watcher.told == ["started", (ops.CHANGED, b"now")]
+
+
+def served_by_another_cluster(*, with_session):
+    """Return a watcher that was served by a cluster of the same name, which began later."""
+    other = Cluster(start=False)
+    for member in other.up():
+        member.wall_skew_ms = 60_000
+    other.elect()
+    watcher = Watcher(with_session=with_session)
+    Wire(other, watcher, other.leader).cut()
+    assert watcher.told == ["started"]
+    return watcher
+
+
+@pytest.mark.parametrize("with_session", [False, True])
+@pytest.mark.parametrize("has_just_started", [False, True])
+def test_another_cluster_of_the_same_name_takes_no_client_in(
+    behind, with_session, has_just_started
+):
+    cluster, _, late = behind
+    watcher = served_by_another_cluster(with_session=with_session)
+    session = watcher.session
+    wire = Wire(cluster, watcher, late if has_just_started else cluster.leader)
+    cluster.rejoin(late)
+    cluster.advance(500)
+    wire.run()
+    assert watcher.farewell.code == codes.BAD_ARGUMENTS
+    assert "is called one too" in watcher.farewell.text
+    assert (watcher.session, watcher.told) == (session, ["started"])
+
+
+@pytest.mark.parametrize("with_session", [False, True])
+def test_a_member_that_has_just_started_takes_the_clients_of_its_cluster_in(behind, with_session):
+    cluster, _, late = behind
+    watcher = Watcher(with_session=with_session)
+    Wire(cluster, watcher, cluster.leader).cut()
+    wire = Wire(cluster, watcher, late)
+    cluster.rejoin(late)
+    cluster.advance(500)
+    wire.run()
+    assert (watcher.welcomed, watcher.farewell) == (True, None)
+
+
+def test_a_client_that_stays_through_the_upgrade_is_told_the_id():
+    cluster = Cluster(start=False)
+    for member in cluster.up():
+        member.replica.health.upgrade.ours = Versions(1, 11)
+    cluster.elect()
+    watcher = Watcher()
+    wire = Wire(cluster, watcher, cluster.followers[0])
+    assert (watcher.welcomed, watcher.cluster.id) == (True, 0)
+    cluster[cluster.leader].health.upgrade.ours = Versions(1, 12)
+    cluster.advance(300)
+    wire.run()
+    assert watcher.cluster.id == cluster[cluster.leader].machine.cluster_id > 0
 
 
 def test_a_watcher_of_a_wrong_state_is_told_to_read_again():

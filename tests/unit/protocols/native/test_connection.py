@@ -30,8 +30,8 @@ def test_who_leads_is_passed_on(house, guest):
     guest.talk.leader_changed("b", 7)
     guest.talk.leader_changed(None, 8)
     assert guest.hear() == [
-        [ops.LEADER, "b", "b.example:1", 7, SERVERS],
-        [ops.LEADER, "", "", 8, SERVERS],
+        [ops.LEADER, "b", "b.example:1", 7, SERVERS, house.machine.cluster_id],
+        [ops.LEADER, "", "", 8, SERVERS, house.machine.cluster_id],
     ]
 
 
@@ -74,7 +74,8 @@ def test_who_leads_is_worded_once_for_all_and_sent_in_slices(house, guest):
     for told in ("first:1", "second:1"):  # the members may change under the same leader
         hall.replica.desk.tell_who_leads("b", 7)
         assert {guest.talk, other.talk} <= set(hall.told) - set(hall.dirty)
-        assert guest.hear() == other.hear() == [[ops.LEADER, "b", "b.example:1", 7, [told]]]
+        news = [ops.LEADER, "b", "b.example:1", 7, [told], house.machine.cluster_id]
+        assert guest.hear() == other.hear() == [news]
 
 
 def test_greetings_beyond_a_turn_s_share_ask_for_the_next(house, guest):

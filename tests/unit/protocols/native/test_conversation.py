@@ -9,6 +9,7 @@ from coordsvc.base import limits
 from coordsvc.protocols.native.reads import SHORT_DATA_BYTES
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.messages import Dismissal
+from coordsvc.replica.restoration import REVISION_BUMP
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame
 from tests.unit.protocols.native.conftest import SERVERS, House
@@ -17,7 +18,8 @@ from tests.unit.protocols.native.conftest import SERVERS, House
 def test_a_greeting_opens_a_session(house):
     (welcome,) = house.guest().hello(timeout_ms=1)
     kind, session, password, timeout_ms, revision, node, leader, address, *more = welcome
-    cluster, formerly, servers, own = more
+    cluster, formerly, servers, own, cluster_id = more
+    assert cluster_id == house.replica.machine.cluster_id > 0
     assert (formerly, servers, own) == ([], SERVERS, "a.example:1")
     assert (kind, password, node, leader, cluster) == (ops.WELCOME, b"password", "a", "a", "one")
     assert session == revision
@@ -302,6 +304,17 @@ def test_a_client_of_this_cluster_is_let_in_also_by_a_former_name(house, name):
     guest = house.guest()
     guest.send([ops.HELLO, ops.MAGIC, [1], 0, b"password", 0, 0, "me", b"", name])
     assert guest.hear()[0][0] == ops.WELCOME
+
+
+@pytest.mark.parametrize(("seen", "answer"), [(9, ops.WELCOME), (REVISION_BUMP, ops.GOODBYE)])
+def test_another_id_is_let_in_only_from_before_a_restore(house, seen, answer):
+    """The backup may be older than the id: that is how an upgrade is taken back."""
+    house.machine.skip(house.machine.revision + REVISION_BUMP, 0)
+    guest, other_id = house.guest(), house.machine.cluster_id - 1
+    guest.send(
+        [ops.HELLO, ops.MAGIC, [1], ops.NO_SESSION, b"", 0, seen, "me", b"", "one", other_id]
+    )
+    assert guest.sent()[0][0] == answer
 
 
 def test_a_stopping_server_takes_nobody_in(house):

@@ -15,8 +15,9 @@ def changed(position, value):
 
 def test_a_greeting_is_read():
     assert read_hello(GOOD) == Hello(0, b"password", 10_000, 5, "me")
-    assert read_hello([*GOOD, b"", "", "what a later version adds"]) == read_hello(GOOD)
+    assert read_hello([*GOOD, b"", "", 0, "what a later version adds"]) == read_hello(GOOD)
     assert read_hello([*GOOD, b"", "blue"]).cluster == "blue"
+    assert read_hello([*GOOD, b"", "blue", 7]).cluster_id == 7
     assert read_hello([*GOOD, b"bob:secret"]).credentials == b"bob:secret"
 
 
@@ -41,6 +42,7 @@ def test_a_connection_that_only_reads_needs_no_password():
         (changed(2, [2, [], "x"]), codes.UNSUPPORTED),
         (changed(3, -2), codes.BAD_ARGUMENTS),
         ([*GOOD, b"", 7], codes.BAD_ARGUMENTS),
+        ([*GOOD, b"", "blue", "7"], codes.BAD_ARGUMENTS),
         ([*GOOD, b"bob"], codes.BAD_ARGUMENTS),
         ([*GOOD, "bob:secret"], codes.BAD_ARGUMENTS),
         (changed(4, b"short"), codes.BAD_ARGUMENTS),
