@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
+from coordsvc_client.wire import codes
 from coordsvc_client.wire.framing import FrameError
 
 
@@ -12,7 +15,10 @@ class OtherCluster(Exception):
 class ClusterView:
     """The latest word on each; empty until a server has said it."""
 
-    __slots__ = ("id", "leader", "leader_address", "name", "node", "node_address", "servers")
+    __slots__ = (
+        "_has_warned", "id", "leader", "leader_address", "name", "node", "node_address", "servers",
+        "warn",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.name: str = ""
@@ -26,6 +32,9 @@ class ClusterView:
         self.leader_address: str = ""
         self.servers: tuple[str, ...] = ()
         """Where the members are."""
+        self.warn: Callable[[str], None] | None = None
+        """Tells a person that another cluster was met: a mere watcher has no call to fail."""
+        self._has_warned = False  # since the last welcome
 
     @property
     def is_alone(self) -> bool:
@@ -50,12 +59,18 @@ class ClusterView:
                 raise FrameError("a welcome of no known shape")
         if self.name not in ("", name) and self.name not in formerly:
             raise OtherCluster(f"this server belongs to cluster {name}, not {self.name}")
-        self.name, self.node = name, node
+        self.name, self.node, self._has_warned = name, node, False
         self.node_address = more[2] if more[2:] and isinstance(more[2], str) else ""
         # Also none: the cluster may have been restored from a backup that is older than its id.
         self.id = more[3] if more[3:] and isinstance(more[3], int) else 0
         self.receive_news(leader, address, more[1:2])
         return revision
+
+    def receive_refusal(self, code: int, text: str) -> None:
+        """Take a GOODBYE in place of a welcome; warn of the first that is another cluster's."""
+        if code == codes.BAD_ARGUMENTS and self.name and self.warn and not self._has_warned:
+            self._has_warned = True
+            self.warn(f"refused: {text}")
 
     def receive_news(self, leader: str, address: str, rest: list[object]) -> None:
         """Take who leads, where the members are, and the id; a server of before says less."""

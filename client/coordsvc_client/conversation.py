@@ -340,6 +340,7 @@ class Conversation(Standing):
         self.farewell = Farewell(code, text)
         if not self.welcomed:
             self.requests.refused()
+            self.cluster.receive_refusal(code, text)
         elif code == codes.OVERLOADED:
             self.requests.shrink_window(now)
         if code in SESSION_ENDERS:

@@ -60,6 +60,7 @@ class Link(Owner):
         self._prefer_leader = prefer_leader
         self._loop = asyncio.get_running_loop()
         conversation.requests.on_error = _report_soon
+        conversation.cluster.warn = log.warning
         self._closed = False
         self._flush_due = False
         self._woken = 0  # tasks, since bytes came last

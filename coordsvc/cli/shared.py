@@ -80,13 +80,15 @@ class Shared:
 
     def reader(self) -> Connection:
         """Return a connection without a session, which can only read."""
-        return Connection(
+        connection = Connection(
             self.endpoints,
             with_session=False,
             name="coordctl",
             secure=self.secure,
             credentials=self.credentials,
         )
+        connection.conversation.cluster.warn = tell  # not with a lease to keep: it may block
+        return connection
 
     def writer(self, *, timeout_ms: int = WRITE_SESSION_MS, name: str = "coordctl") -> Connection:
         """Return a connection with a session."""

@@ -59,6 +59,7 @@ class Parts:
     expiry: Expiry
     history: History
     cluster_id: int = 0
+    cluster_id_revision: Index = 0
 
 
 def _node_row(path: str, node: Znode) -> Row:
@@ -91,7 +92,7 @@ class Capture:
         self.version: int = parts.version
         self._tree, self._sessions, self._locks = parts.tree, parts.sessions, parts.locks
         oldest = parts.version == versions.OLDEST
-        self._cluster_id = parts.cluster_id
+        self._cluster = (parts.cluster_id, parts.cluster_id_revision)
         self._event_fields = rows.EVENT_FIELDS_1 if oldest else None
         parts.sessions.sweep = Sweep(parts.sessions.by_id, _session_row)
         parts.locks.sweep = Sweep(parts.locks.by_path, _lock_row)
@@ -137,9 +138,9 @@ class Capture:
     ) -> Iterator[bytes]:
         yield header
         count = 0
-        if self._cluster_id:
+        if self.version >= versions.CLUSTER_HAS_ID:
             count += 1
-            yield pack((_CLUSTER, self._cluster_id))
+            yield pack((_CLUSTER, *self._cluster))
         for sweep in self._sweeps:
             row = sweep.take()
             while row is not None:
@@ -202,7 +203,7 @@ class _Loader:
         self._locks: list[tuple[str, Lock]] = []
         self._expiry = Expiry()
         self._history = History()
-        self._cluster_id = 0
+        self._cluster = (0, 0)
 
     def load(self, arrays: Iterator[list[object]]) -> Parts:
         magic, version, revision, time_ms, digest, compacted = next(arrays, [None] * 6)
@@ -244,8 +245,8 @@ class _Loader:
         elif tag == _EVENT:
             self._history.append(rows.event_from(row))
         elif tag == _CLUSTER:
-            (cluster_id,) = row
-            self._cluster_id = rows.as_int(cluster_id)
+            cluster_id, revision = row
+            self._cluster = (rows.as_int(cluster_id), rows.as_int(revision))
         else:
             raise ValueError(f"unknown row {tag}")
 
@@ -266,7 +267,7 @@ class _Loader:
             locks.load(path, lock)
         self._expiry.rebuild(tree, locks.by_path)
         tables = tree, sessions, locks, self._expiry, self._history
-        return Parts(version, revision, time_ms, digest, *tables, self._cluster_id)
+        return Parts(version, revision, time_ms, digest, *tables, *self._cluster)
 
 
 def _id_of(session: Session) -> SessionId:

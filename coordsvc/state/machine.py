@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits, paths
@@ -70,6 +69,8 @@ class StateMachine:
         """Cluster time: the largest stamp seen."""
         self.cluster_id = parts.cluster_id
         """The cluster time at which version 12 began to run here; 0 before. A restore keeps it."""
+        self.cluster_id_revision: Index = parts.cluster_id_revision
+        """The index of the entry that gave it."""
         self._digest = _digest_of(parts.version, parts.digest)
         self.tree = parts.tree
         self.sessions = parts.sessions
@@ -216,6 +217,7 @@ class StateMachine:
                 self.expiry,
                 self.history,
                 self.cluster_id,
+                self.cluster_id_revision,
             )
         )
 
@@ -223,7 +225,10 @@ class StateMachine:
         """Return what tells how far this state has come, and holds nothing: not to be read."""
         parts = _nothing(self.version, self.revision, self.time_ms, self.digest)
         parts.history.forget(self.revision)  # or it would pass for that of a new cluster
-        return StateMachine(replace(parts, cluster_id=self.cluster_id))
+        stand_in = StateMachine(parts)
+        stand_in.cluster_id = self.cluster_id
+        stand_in.cluster_id_revision = self.cluster_id_revision
+        return stand_in
 
     @classmethod
     def restore(cls, chunks: Iterable[bytes]) -> StateMachine:
@@ -370,7 +375,7 @@ class StateMachine:
         if version > self.version:
             self._set_version(version)
         if self.version >= versions.CLUSTER_HAS_ID and not self.cluster_id:
-            self.cluster_id = max(self.time_ms, 1)
+            self.cluster_id, self.cluster_id_revision = max(self.time_ms, 1), self.revision
         return codes.OK, self.version
 
     def _set_version(self, version: int) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import select
 import shutil
 import signal
 import subprocess
@@ -20,6 +21,7 @@ from tests.integration.cluster import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 WAIT_S = 20.0
+COORDCTL = (sys.executable, "-c", "from coordsvc.cli.ctl import main; main()")
 SHORT = ("--session-timeout-min-ms", "1000")
 
 
@@ -39,8 +41,7 @@ def coordctl(cluster, *arguments, code=0):
         *("--http-endpoints", ",".join(plan.http_address for plan in plans)),
     ]
     done = subprocess.run(
-        [sys.executable, "-c", "from coordsvc.cli.ctl import main; main()", *map(str, arguments),
-         *places],
+        [*COORDCTL, *map(str, arguments), *places],
         capture_output=True, text=True, check=False, timeout=60,
     )  # fmt: skip
     assert done.returncode == code, (done.returncode, done.stdout, done.stderr)
@@ -101,6 +102,24 @@ async def test_a_client_does_not_go_on_with_a_cluster_that_began_anew_in_place_o
                 with pytest.raises(Timeout, match="another cluster that is called test too"):
                     await old.put("/astray", b"")
                 assert not await new.exists("/astray")
+
+
+def test_coordctl_watch_says_that_another_cluster_is_in_the_place_of_its_own(tmp_path):
+    with Cluster(tmp_path, nodes=1) as cluster:
+        coordctl(cluster, "put", "/a", "old")
+        words = ("watch", "/a", "--since", "1", "--endpoints", cluster.endpoints)
+        with subprocess.Popen(
+            [*COORDCTL, *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ) as watching:
+            try:
+                assert "old" in watching.stdout.readline()
+                cluster.kill("n1")
+                shutil.rmtree(cluster.plans[0].folder)
+                cluster.start()
+                assert select.select([watching.stdout], [], [], WAIT_S)[0], "it says nothing"
+                assert "another cluster" in watching.stdout.readline()
+            finally:
+                watching.kill()
 
 
 async def test_a_lost_majority_is_replaced_by_what_one_node_has(tmp_path):

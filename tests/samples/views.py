@@ -24,7 +24,8 @@ def plain(value):
 def view(machine: StateMachine):
     """Return everything a client could ever learn of the state, as its version has it."""
     added_by_2 = _added_by_2(machine) if machine.version >= 2 else {}
-    added_by_12 = {"cluster_id": machine.cluster_id} if machine.version >= 12 else {}
+    cluster_id = [machine.cluster_id, machine.cluster_id_revision]
+    added_by_12 = {"cluster_id": cluster_id} if machine.version >= 12 else {}
     return _view_of_1(machine) | added_by_2 | added_by_12
 
 

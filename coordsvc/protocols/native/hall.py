@@ -65,16 +65,19 @@ class Hall:
         return min(max(wanted_ms, self.session_timeout_ms_min), self.session_timeout_ms_max)
 
     def refusal_of(self, hello: Hello) -> str:
-        """Say why this is not the cluster that has served the client; nothing if it may be.
-
-        One that was restored since may be: its backup can be older than the id that was told.
-        """
+        """Say why this is not the cluster that has served the client; nothing if it may be."""
         if hello.cluster not in ("", self.cluster, *self.formerly()):
             return f"this server belongs to another cluster, {self.cluster}"
         machine = self.replica.machine
-        is_restored = machine.revision // REVISION_BUMP > hello.last_revision // REVISION_BUMP
-        if is_restored or not machine.cluster_id or hello.cluster_id in (0, machine.cluster_id):
+        if hello.cluster_id in (0, machine.cluster_id):
             return ""
+        if not machine.cluster_id and machine.revision < hello.last_revision:
+            return ""  # it has to catch up first, and is asked again then
+        without_id_until = machine.cluster_id_revision or machine.revision
+        if without_id_until // REVISION_BUMP > hello.last_revision // REVISION_BUMP:
+            return ""  # restored from a backup without an id, maybe of the client's cluster
+        if not machine.cluster_id:
+            return "this server has no cluster id: it is behind, or of another cluster of this name"
         return (
             f"this server belongs to another cluster that is called {self.cluster} too (id"
             f" {machine.cluster_id}, not {hello.cluster_id}); if that is meant, make a new client"

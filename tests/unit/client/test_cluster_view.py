@@ -3,6 +3,7 @@
 import pytest
 
 from coordsvc_client.cluster_view import ClusterView, OtherCluster
+from coordsvc_client.wire import codes
 from coordsvc_client.wire.framing import FrameError
 
 
@@ -33,6 +34,14 @@ def test_nothing_is_believed_of_another_cluster(view):
     with pytest.raises(OtherCluster, match="cluster two, not one"):
         view.receive_welcome([9, "m1", "m1", "g1:1", "two", ["zero"], ["g1:1"]])
     assert known(view) == before
+
+
+def test_a_refusal_is_not_from_another_cluster_before_one_is_known(view):
+    warnings = []
+    for each, text in ((ClusterView(), "a bad name"), (view, "another cluster")):
+        each.warn = warnings.append
+        each.receive_refusal(codes.BAD_ARGUMENTS, text)
+    assert warnings == ["refused: another cluster"]
 
 
 def test_a_cluster_is_followed_to_its_new_name(view):

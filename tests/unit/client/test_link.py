@@ -36,6 +36,21 @@ async def test_without_a_server_the_state_is_suspended_and_lost_when_the_lease_i
 
 
 @virtual
+async def test_another_cluster_in_the_place_of_its_own_is_warned_of_once_each_time(caplog):
+    cluster = FakeCluster(("n1", "n2"))
+    c = await cluster.connect(session=False)
+    for code in (codes.BAD_ARGUMENTS, codes.BEHIND, codes.BAD_ARGUMENTS):
+        cluster.refuse_hello = code
+        cluster.drop()
+        await asyncio.sleep(10)
+        cluster.refuse_hello = None
+        await asyncio.sleep(10)
+        assert c.state is State.CONNECTED
+    await c.close()
+    assert [each.levelname for each in caplog.records] == ["WARNING"] * 2
+
+
+@virtual
 async def test_a_server_that_falls_silent_is_left_for_another_before_the_lease_ends():
     cluster = FakeCluster(("n1", "n2"))
     c = await cluster.connect(timeout_ms=9_000)

@@ -47,10 +47,10 @@ def test_version_12_gives_the_cluster_an_id_that_stays(cell):
     raise_to(cell, 11)
     assert machine.cluster_id == StateMachine.restore(cell.image()).cluster_id == 0
     raise_to(cell, 12)
-    given = machine.time_ms
+    given, revision = machine.time_ms, machine.revision
     machine.apply(machine.revision + 1, given + 9, internal_command(ops.RAISE_VERSION, 0, 12))
-    assert machine.cluster_id == machine.stand_in().cluster_id == given > 0
-    assert StateMachine.restore(cell.image()).cluster_id == given
+    for each in (machine, machine.stand_in(), StateMachine.restore(cell.image())):
+        assert (each.cluster_id, each.cluster_id_revision) == (given, revision)
     assert len(header_of(cell.image())) == 6, "or an older program would call the image damaged"
 
 

@@ -306,14 +306,24 @@ def test_a_client_of_this_cluster_is_let_in_also_by_a_former_name(house, name):
     assert guest.hear()[0][0] == ops.WELCOME
 
 
-@pytest.mark.parametrize(("seen", "answer"), [(9, ops.WELCOME), (REVISION_BUMP, ops.GOODBYE)])
-def test_another_id_is_let_in_only_from_before_a_restore(house, seen, answer):
-    """The backup may be older than the id: that is how an upgrade is taken back."""
-    house.machine.skip(house.machine.revision + REVISION_BUMP, 0)
-    guest, other_id = house.guest(), house.machine.cluster_id - 1
-    guest.send(
-        [ops.HELLO, ops.MAGIC, [1], ops.NO_SESSION, b"", 0, seen, "me", b"", "one", other_id]
-    )
+@pytest.mark.parametrize(
+    ("given_at", "seen", "answer"),
+    [
+        pytest.param(REVISION_BUMP + 2, 9, ops.WELCOME, id="its backup had no id"),
+        pytest.param(0, 9, ops.WELCOME, id="nor has it got one since"),
+        pytest.param(2, 9, ops.GOODBYE, id="its backup had another"),
+        pytest.param(REVISION_BUMP + 2, REVISION_BUMP, ops.GOODBYE, id="restored before"),
+        pytest.param(0, REVISION_BUMP, ops.GOODBYE, id="it would have the id by now"),
+    ],
+)
+def test_a_restored_cluster_takes_in_another_id_only_if_that_may_have_been_lost(
+    house, given_at, seen, answer
+):
+    """To restore a backup from before the id is how an upgrade is taken back."""
+    machine, guest = house.machine, house.guest()
+    machine.skip(REVISION_BUMP + 5, 0)
+    machine.cluster_id, machine.cluster_id_revision = 8 if given_at else 0, given_at
+    guest.send([ops.HELLO, ops.MAGIC, [1], ops.NO_SESSION, b"", 0, seen, "me", b"", "one", 7])
     assert guest.sent()[0][0] == answer
 
 
