@@ -66,7 +66,7 @@ class Hall:
 
     def refusal_of(self, hello: Hello) -> str:
         """Say why this is not the cluster that has served the client; nothing if it may be."""
-        if hello.cluster not in ("", self.cluster, *self.formerly()):
+        if hello.cluster not in ("", self.cluster) and hello.cluster not in self.formerly():
             return f"this server belongs to another cluster, {self.cluster}"
         machine = self.replica.machine
         if hello.cluster_id in (0, machine.cluster_id):
