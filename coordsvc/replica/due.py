@@ -1,4 +1,4 @@
-"""What the leader proposes by itself when its time has come: expiries of sessions, and ticks."""
+"""What the leader proposes by itself when its time has come: expiries, ticks, delays that begin."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from coordsvc.state.machine import StateMachine
 class DueWork:
     """The leader's timers of the state machine."""
 
-    __slots__ = ("_chance", "_liveness", "_log", "_proposals", "_raft", "_tick_asked")
+    __slots__ = ("_asked", "_chance", "_liveness", "_log", "_proposals", "_raft")
 
     def __init__(
         self,
@@ -32,7 +32,8 @@ class DueWork:
         self._proposals = proposals
         self._chance = chance
         self._log = log
-        self._tick_asked: Index = 0
+        self._asked: Index = 0
+        """The state shows what came of the last asking at this revision, or later."""
 
     def lead(self, machine: StateMachine, now: Millis, unproven_ms: Millis) -> None:
         """Begin as the new leader: every session was heard from just now.
@@ -41,7 +42,7 @@ class DueWork:
         for delays in entries that are not applied yet; a state before version 11 passes over it.
         """
         self._liveness.lead(_timeouts_in(machine), now)
-        self._tick_asked = 0
+        self._asked = 0
         if unproven_ms:
             self._propose(ops.PROLONG_DELAYS, unproven_ms)
         else:
@@ -56,8 +57,13 @@ class DueWork:
         for session in self._liveness.lapse(now):
             self._log.info("session lapsed", session=session)
             self._propose(ops.EXPIRE_SESSION, session)
-        if machine.next_due_ms(wall_ms) is not None and self._tick_asked <= machine.revision:
-            self._tick_asked = self._raft.last_index + 1
+        if self._asked > machine.revision:
+            return
+        if machine.locks.pending_delays.due_at:
+            self._asked = self._raft.last_index + 1
+            self._propose(ops.BEGIN_DELAYS, machine.revision)
+        if machine.next_due_ms(wall_ms) is not None:
+            self._asked = self._raft.last_index + 1
             self._propose(ops.TICK)
 
     def tell_time(self) -> None:

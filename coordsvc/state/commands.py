@@ -182,6 +182,13 @@ class ProlongDelays:
 
 
 @dataclass(slots=True)
+class BeginDelays:
+    """Let pending lock delays begin: `revision` was committed before this entry was stamped."""
+
+    revision: Index
+
+
+@dataclass(slots=True)
 class EndSession:
     """End a session because an operator says so."""
 
@@ -200,5 +207,6 @@ Command: TypeAlias = (
     | ExpireSession
     | Tick
     | ProlongDelays
+    | BeginDelays
     | EndSession
 )

@@ -3,6 +3,10 @@
 A lock exists in the table only while it is held, waited for or closed by a lock delay. Its
 tokens are revisions of grants, so they grow from one grant to the next even when the lock was
 forgotten in between; for that, one entry grants a lock at most once.
+
+A lock delay does not count from the stamp of the entry that ends a claim: the holder may act until
+that entry is committed, however long that takes. The delay is pending, and the lock closed, until
+a leader that has applied the entry says so with a later one.
 """
 
 from __future__ import annotations
@@ -10,7 +14,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import OrderedDict
 from itertools import takewhile
-from typing import Final
+from typing import Final, NamedTuple
 
 from mypy_extensions import mypyc_attr
 
@@ -50,6 +54,14 @@ class Claim:
         self.since_ms = since_ms  # of the grant; while waiting, of the acquire
 
 
+class PendingDelay(NamedTuple):
+    """A lock delay that has not begun to run."""
+
+    revision: Index
+    """Of the last entry that ended a claim with a delay."""
+    delay_ms: Millis
+
+
 NOBODY: Final[OrderedDict[Index, Claim]] = OrderedDict()
 """The queue of every lock for which nobody ever waited: most, and an empty one is not free."""
 
@@ -61,7 +73,7 @@ class Lock:
     Invariants: several holders are all shared; nobody waits who could be granted.
     """
 
-    __slots__ = ("_listed", "free_at_ms", "holders", "queue", "waited")
+    __slots__ = ("_listed", "free_at_ms", "holders", "pending", "queue", "waited")
 
     def __init__(self) -> None:
         self.holders: dict[Index, Claim] = {}
@@ -70,7 +82,8 @@ class Lock:
         self.queue = NOBODY
         """Who waits, in order; `line_up` adds to it."""
         self.free_at_ms: Millis = 0
-        """Nothing is granted before this cluster time; 0: no delay."""
+        """Nothing is granted before this cluster time; 0: no delay runs."""
+        self.pending: PendingDelay | None = None
         self._listed: list[Index] | None = None
         """The queue when a position was asked last."""
 
@@ -94,6 +107,13 @@ class Lock:
         if listed is None or len(listed) != len(queue):
             listed = self._listed = list(queue)
         return bisect_left(listed, request) + 1
+
+    def closed_until_ms(self, time_ms: Millis) -> Millis:
+        """Return the cluster time until which a delay keeps it closed at least; 0: none does."""
+        until_ms = self.free_at_ms
+        if self.pending is not None:
+            until_ms = max(until_ms, time_ms + self.pending.delay_ms)
+        return until_ms if until_ms > time_ms else 0
 
     def admits(self, claim: Claim) -> bool:
         """Tell whether `claim` may hold the lock beside its present holders."""
@@ -148,6 +168,10 @@ class LockTable:
     def __init__(self, sessions: SessionTable) -> None:
         self.by_path: dict[str, Lock] = {}
         self.delays = Deadlines()
+        self.pending_delays = Deadlines()
+        """These are due by revision, not by time."""
+        self.delays_are_pending = False
+        """Whether they are at first; older versions let them run at once."""
         self.sweep: Sweep[str, Lock] | None = None
         """Set while a snapshot is being read out."""
         self._sessions = sessions
@@ -167,7 +191,7 @@ class LockTable:
             turn.time_ms,
             command.shared,
         )
-        if lock.queue or lock.free_at_ms or not lock.admits(claim):
+        if lock.queue or lock.free_at_ms or lock.pending is not None or not lock.admits(claim):
             lock.line_up(claim)
             self._grant(turn, path, lock, claim)
         else:
@@ -204,7 +228,7 @@ class LockTable:
         for claim in losers:
             self._dismiss(turn, path, claim)
         lock.vacate()
-        self._open(path, lock)
+        self._lift_delays(path, lock)
         self.settle(turn, path)
         return codes.OK, len(losers)
 
@@ -242,7 +266,7 @@ class LockTable:
             return  # its node went with the session that ended
         self._before_change(path)
         self._grant(turn, path, lock, None)
-        if not lock.holders and not lock.queue and not lock.free_at_ms:
+        if not (lock.holders or lock.queue or lock.free_at_ms) and lock.pending is None:
             del self.by_path[path]
         turn.locks_touched.append(path)
 
@@ -260,27 +284,39 @@ class LockTable:
             self._dismiss(turn, path, claim)
             if delayed and not self._sessions.by_id[claim.session].ending:  # who closed knows
                 self._delay(turn, path, claim)
-        if delayed and lock.free_at_ms > turn.time_ms:
+        if delayed and lock.closed_until_ms(turn.time_ms):
             lock.vacate()
             lock.queue = NOBODY
             return
-        self.delays.drop(path)
+        self._lift_delays(path, lock)
         del self.by_path[path]
 
+    def begin_delays(self, turn: Turn, revision: Index) -> int:
+        """Let delays run that are pending since `revision` or before; return how many.
+
+        No more than `DUE_PER_TICK_MAX`: the leader asks again.
+        """
+        paths = self.pending_delays.take_due(revision, limits.DUE_PER_TICK_MAX)
+        for path in paths:
+            self._before_change(path)
+            lock = self.by_path[path]
+            self._close(path, lock, lock.closed_until_ms(turn.time_ms))
+            lock.pending = None
+        return len(paths)
+
     def prolong_delays(self, by_ms: Millis) -> int:
-        """Let every lock delay end later; return how many there are."""
+        """Let every lock delay that runs end later; return how many there are."""
         paths = list(self.delays.due_at)
         for path in paths:
             self._before_change(path)
             lock = self.by_path[path]
-            lock.free_at_ms += by_ms
-            self.delays.set(path, lock.free_at_ms)
+            self._close(path, lock, lock.free_at_ms + by_ms)
         return len(paths)
 
     def is_closed(self, path: str, time_ms: Millis) -> bool:
         """Tell whether a lock delay keeps everybody from the lock at `path`."""
         lock = self.by_path.get(path)
-        return lock is not None and lock.free_at_ms > time_ms
+        return lock is not None and lock.closed_until_ms(time_ms) != 0
 
     def is_valid(self, path: str, token: Index) -> bool:
         """Tell whether `token` holds the lock at `path` now."""
@@ -292,6 +328,8 @@ class LockTable:
         self.by_path[path] = lock
         if lock.free_at_ms:
             self.delays.set(path, lock.free_at_ms)
+        if lock.pending is not None:
+            self.pending_delays.set(path, lock.pending.revision)
         for claim in (*lock.holders.values(), *lock.queue.values()):
             self._sessions.by_id[claim.session].claim(claim.request, path)
 
@@ -304,6 +342,8 @@ class LockTable:
             if lock.free_at_ms > turn.time_ms:
                 return
             self._open(path, lock)
+        if lock.pending is not None:
+            return
         while lock.queue:
             claim = next(iter(lock.queue.values()))
             if not lock.admits(claim):
@@ -317,14 +357,28 @@ class LockTable:
 
     def _delay(self, turn: Turn, path: str, claim: Claim) -> None:
         """Close a lock for the delay that `claim` asked for, if it held the lock."""
-        if claim.token and claim.delay_ms:
-            lock = self.by_path[path]
-            lock.free_at_ms = max(lock.free_at_ms, turn.time_ms + claim.delay_ms)
-            self.delays.set(path, lock.free_at_ms)
+        if not (claim.token and claim.delay_ms):
+            return
+        lock = self.by_path[path]
+        if self.delays_are_pending:
+            before_ms = 0 if lock.pending is None else lock.pending.delay_ms
+            lock.pending = PendingDelay(turn.revision, max(before_ms, claim.delay_ms))
+            self.pending_delays.set(path, turn.revision)
+        else:
+            self._close(path, lock, max(lock.free_at_ms, turn.time_ms + claim.delay_ms))
+
+    def _close(self, path: str, lock: Lock, until_ms: Millis) -> None:
+        lock.free_at_ms = until_ms
+        self.delays.set(path, until_ms)
 
     def _open(self, path: str, lock: Lock) -> None:
         lock.free_at_ms = 0
         self.delays.drop(path)
+
+    def _lift_delays(self, path: str, lock: Lock) -> None:
+        self._open(path, lock)
+        lock.pending = None
+        self.pending_delays.drop(path)
 
     def _remove(self, path: str, request: Index) -> Claim:
         self._before_change(path)

@@ -13,6 +13,7 @@ from coordsvc.state.acl import WRITE
 from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.commands import (
     Acquire,
+    BeginDelays,
     Break,
     Close,
     Command,
@@ -98,6 +99,7 @@ class StateMachine:
             ExpireSession: StateMachine._expire_session,
             Tick: StateMachine._tick,
             ProlongDelays: StateMachine._prolong_delays,
+            BeginDelays: StateMachine._begin_delays,
             EndSession: StateMachine._end_session,
         }
         self._set_version(parts.version)
@@ -382,6 +384,7 @@ class StateMachine:
         """Do from here on what `version` does."""
         versions.check(version)
         self.version = self.tree.version = version
+        self.locks.delays_are_pending = version >= versions.DELAYS_ARE_PENDING
         self._digest = self._short_ways.digest = _digest_of(version, self.digest)
         if version >= versions.HISTORY_COUNTS_ACLS:
             self.history.count_acls()
@@ -433,6 +436,10 @@ class StateMachine:
     def _prolong_delays(self, _turn: Turn, command: Command) -> Outcome:
         assert isinstance(command, ProlongDelays)
         return codes.OK, self.locks.prolong_delays(command.by_ms)
+
+    def _begin_delays(self, turn: Turn, command: Command) -> Outcome:
+        assert isinstance(command, BeginDelays)
+        return codes.OK, self.locks.begin_delays(turn, command.revision)
 
     def _tick(self, turn: Turn, _command: Command) -> Outcome:
         if self.sessions.ending:

@@ -32,6 +32,7 @@ from coordsvc.state.arguments import (
 )
 from coordsvc.state.commands import (
     Acquire,
+    BeginDelays,
     Break,
     CheckCzxid,
     CheckData,
@@ -333,6 +334,10 @@ def _prolong_delays(arguments: list[object]) -> ProlongDelays:
     return ProlongDelays(read_number(take(arguments, 1)[0]))
 
 
+def _begin_delays(arguments: list[object]) -> BeginDelays:
+    return BeginDelays(read_number(take(arguments, 1)[0]))
+
+
 def _end_session(arguments: list[object]) -> EndSession:
     session, note = take(arguments, 2)
     return EndSession(read_number(session), read_text(note, limits.NOTE_BYTES_MAX))
@@ -374,6 +379,7 @@ _INTERNAL_PARSERS: Final[dict[int, Callable[[list[object]], Command]]] = {
     ops.EXPIRE_SESSION: _expire_session,
     ops.TICK: _tick,
     ops.PROLONG_DELAYS: _prolong_delays,
+    ops.BEGIN_DELAYS: _begin_delays,
     ops.END_SESSION: _end_session,
 }
 

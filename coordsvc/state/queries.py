@@ -11,7 +11,7 @@ from heapq import nsmallest
 from itertools import accumulate, islice
 
 from coordsvc.base import limits, paths
-from coordsvc.base.ids import Index, Millis, SessionId
+from coordsvc.base.ids import Index, SessionId
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state.acl import ADMIN, OPERATOR, READ, Who, entries_of, shown
@@ -188,7 +188,7 @@ def _lock_view(machine: StateMachine, path: str, lock: Lock | None, room: int) -
     """Return what is said of a lock in so many bytes, and what is left of them; below 0: cut."""
     if lock is None:
         return (path, (), (), 0, 0, 0), room
-    free_at_ms: Millis = lock.free_at_ms if lock.free_at_ms > machine.time_ms else 0
+    free_at_ms = lock.closed_until_ms(machine.time_ms)
     room -= len(path.encode())
     holders, room = _claim_views(machine, lock.holders.values(), room)
     queue, room = _claim_views(machine, lock.queue.values(), room)

@@ -326,6 +326,7 @@ class ShortWays:
             or lock.queue
             or lock.waited
             or lock.free_at_ms
+            or lock.pending is not None
         ):
             return None
         del claims[claim]

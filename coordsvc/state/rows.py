@@ -13,7 +13,7 @@ from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import messages
 from coordsvc.state.acl import Acl, acl_of
 from coordsvc.state.events import Event, Stat
-from coordsvc.state.locks import Claim, Lock
+from coordsvc.state.locks import Claim, Lock, PendingDelay
 from coordsvc.state.sessions import Session
 from coordsvc.state.sweep import Row
 from coordsvc.state.znode import Znode
@@ -111,20 +111,25 @@ def session_from(row: list[object]) -> Session:
 
 
 def lock_row(path: str, lock: Lock) -> Row:
-    """Return a lock with its holders and its queue."""
-    return (
+    """Return a lock with its holders and its queue; one more field is a delay that is pending."""
+    row = (
         path,
         lock.free_at_ms,
         tuple(_claim_row(claim) for claim in lock.holders.values()),
         tuple(_claim_row(claim) for claim in lock.queue.values()),
     )
+    return row if lock.pending is None else (*row, tuple(lock.pending))
 
 
 def lock_from(row: list[object]) -> tuple[str, Lock]:
     """Return the path and the lock of a row."""
-    path, free_at_ms, holders, queue = row
+    path, free_at_ms, holders, queue, *pending = row
     lock = Lock()
     lock.free_at_ms = as_int(free_at_ms)
+    if pending:
+        (fields,) = pending
+        revision, delay_ms = as_list(fields)
+        lock.pending = PendingDelay(as_int(revision), as_int(delay_ms))
     for item in as_list(holders):
         lock.hold(_claim_from(as_list(item)))
     for item in as_list(queue):

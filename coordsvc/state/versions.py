@@ -20,7 +20,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.state.arguments import read_number, take
 
 OLDEST: Final = 1
-NEWEST: Final = 12
+NEWEST: Final = 13
 MIXED_DIGEST: Final = 3
 DELAY_OUTLIVES_NODE: Final = 4
 DELETES_COUNT_TOGETHER: Final = 4
@@ -33,6 +33,7 @@ QUOTA_TEXTS_ARE_SHORT: Final = 10
 HISTORY_COUNTS_ACLS: Final = 10
 REFUSAL_SPENDS_SERIAL: Final = 10
 CLUSTER_HAS_ID: Final = 12
+DELAYS_ARE_PENDING: Final = 13
 
 HISTORY: Final = {
     1: "the first one",
@@ -47,6 +48,7 @@ HISTORY: Final = {
     10: "QUOTA_TEXT_BYTES_MAX; ACLs count in the history; no copy of a refused request is applied",
     11: "BREAK_TOKEN, a break that names its holder; PROLONG_DELAYS, where time may have leapt",
     12: "the cluster id, which tells a cluster from another of its name",
+    13: "BEGIN_DELAYS: a lock delay is pending until the end of its claim is known to be committed",
 }
 """What each version brought."""
 
@@ -54,6 +56,7 @@ SINCE: Final[dict[int, int]] = {
     **dict.fromkeys(sorted(ops.FOREIGN), 2),
     ops.BREAK_TOKEN: 11,
     ops.PROLONG_DELAYS: 11,
+    ops.BEGIN_DELAYS: 13,
 }
 """The version that brought an operation, by the operation's number; none: the first one."""
 NOT_YET: Final = "until all members are up, and upgraded, a lock is broken without a token only"

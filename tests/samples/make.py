@@ -48,6 +48,7 @@ from tests.samples import (
     story_v10,
     story_v11,
     story_v12,
+    story_v13,
 )
 from tests.samples.views import meta_view, plain, view
 
@@ -67,6 +68,7 @@ STORIES = {
     "v10": (story_v10.story, 10),
     "v11": (story_v11.story, 15),
     "v12": (story_v12.story, 6),
+    "v13": (story_v13.story, 15),
 }
 """Of each version: what it tells, and where in it the snapshot is taken."""
 OVERLAP = 10  # entries before it that the log still has

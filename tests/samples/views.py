@@ -26,7 +26,10 @@ def view(machine: StateMachine):
     added_by_2 = _added_by_2(machine) if machine.version >= 2 else {}
     cluster_id = [machine.cluster_id, machine.cluster_id_revision]
     added_by_12 = {"cluster_id": cluster_id} if machine.version >= 12 else {}
-    return _view_of_1(machine) | added_by_2 | added_by_12
+    locks = sorted(machine.locks.by_path.items())
+    pending = {path: plain(lock.pending) for path, lock in locks if lock.pending}
+    added_by_13 = {"pending_delays": pending} if machine.version >= 13 else {}
+    return _view_of_1(machine) | added_by_2 | added_by_12 | added_by_13
 
 
 def _added_by_2(machine):

@@ -306,6 +306,7 @@ LOCKS: Final = (
         "checker:locks.LockTableChecker.gone",
         "checker:time.ClusterTimeChecker.stamped",
         "planted:lock_delay_ignored",
+        "planted:lock_delay_from_the_proposal",
         "planted:time_leaps_with_the_calendar",
         "planted:leap_of_time_not_made_up_for",
         "planted:inherited_stamp_used_again",

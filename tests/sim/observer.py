@@ -281,7 +281,7 @@ class Observer:
         self, machine: StateMachine, index: Index, request: list[object], applied: Applied
     ) -> None:
         table, claims = self.locks, self._claims
-        stamp = machine.time_ms
+        now = self._world.now
         fresh = applied.revision == index and applied.code == codes.OK
         closed = request[0] == ops.CLOSE or (request[0] == ops.TICK and applied.session)
         for session in machine.sessions.ending:
@@ -295,8 +295,8 @@ class Observer:
             for number, claim in claims.of(session):
                 # The delay is the one that the claim asked for, whatever the state says.
                 delayed = claim.held and claim.delay_ms and not closed
-                free_at = stamp + claim.delay_ms if delayed else 0
-                table.gone(claim.path, request=number, free_at_ms=free_at)
+                free_at = now + self.time.shortest(claim.delay_ms) if delayed else 0
+                table.gone(claim.path, request=number, free_at=free_at)
                 del claims.by_request[number]
             table.session_ended(session)
         if fresh and request[0] == ops.RELEASE:
@@ -322,7 +322,7 @@ class Observer:
         for number, token in grants:
             granted = claims.by_request[number]
             granted.held = True
-            table.granted(granted.path, request=number, token=token, stamp_ms=stamp)
+            table.granted(granted.path, request=number, token=token, now=now)
 
 
 def _plain(value: Value) -> Value:

@@ -32,7 +32,7 @@ from coordsvc.replica.replica import Replica
 from coordsvc.replica.snapshots import SnapshotTraffic
 from coordsvc.replica.telling import Telling
 from coordsvc.replica.writing import LogWrites
-from coordsvc.state import transactions
+from coordsvc.state import transactions, versions
 from coordsvc.state.expiry import Deadlines
 from coordsvc.state.history import History
 from coordsvc.state.locks import Lock, LockTable
@@ -227,6 +227,10 @@ def answer_before_the_event(patch: pytest.MonkeyPatch) -> None:
             client.notify(watch_id, event)
 
     patch.setattr(Telling, "tell", tell)
+
+
+def lock_delay_from_the_proposal(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(versions, "DELAYS_ARE_PENDING", versions.NEWEST + 1)
 
 
 def lock_delay_ignored(patch: pytest.MonkeyPatch) -> None:

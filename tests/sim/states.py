@@ -31,6 +31,7 @@ def whole_state(machine: StateMachine) -> dict[str, object]:
         "locks": {
             path: (
                 lock.free_at_ms,
+                lock.pending,
                 [_claim(claim) for claim in lock.holders.values()],
                 [_claim(claim) for claim in lock.queue.values()],
             )
@@ -40,6 +41,7 @@ def whole_state(machine: StateMachine) -> dict[str, object]:
             sorted(machine.expiry.ttls.due_at.items()),
             sorted(machine.expiry.containers.due_at.items()),
             sorted(machine.locks.delays.due_at.items()),
+            sorted(machine.locks.pending_delays.due_at.items()),
         ),
         "history": (
             machine.history.compacted,

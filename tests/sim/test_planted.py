@@ -113,6 +113,10 @@ PLANTED: Final = (
         Tuning(kinds=("pause client", "isolate client"), workloads=("claims",)),
     ),
     Planted(
+        plants.lock_delay_from_the_proposal,
+        Tuning(kinds=("pause client", "isolate client", "slow disk"), workloads=("claims",)),
+    ),
+    Planted(
         plants.order_to_break_sent_again,
         Tuning(nodes=3, kinds=("transfer", "reset", "clog"), workloads=("breaks",)),
     ),

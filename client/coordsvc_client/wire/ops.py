@@ -75,6 +75,7 @@ TICK: Final = 66  # (nothing): do what is due at the entry's stamp
 END_SESSION: Final = 67  # session, note -> was it there; an operator ends a session
 RAISE_VERSION: Final = 68  # version -> the version of the state machine from here on
 PROLONG_DELAYS: Final = 69  # ms -> how many; lock delays, as cluster time may have leapt so far
+BEGIN_DELAYS: Final = 70  # revision -> how many; pending lock delays, up to that revision
 
 # An `acl` is [[permissions, scheme, id], ...], `who` is [[scheme, id], ...]. Clients send SET_ACL
 # and CREATE_ACL; the rest is made by the servers' doors alone. An operation in MULTI and AS is

@@ -49,14 +49,13 @@ def data(value: bytes | None) -> Json:
 def lock(machine: StateMachine, path: str, most: int = limits.LOCK_QUEUE_MAX) -> Json:
     """Return who holds the lock of a node and who waits, in order; of each the first `most`."""
     live = machine.locks.by_path.get(path) or Lock()
-    closed = live.free_at_ms > machine.time_ms
     return {
         "path": path,
         "holders": _claims(machine, islice(live.holders.values(), most)),
         "waiters": _claims(machine, islice(live.queue.values(), most)),
         "holders_total": len(live.holders),
         "waiters_total": len(live.queue),
-        "free_at": live.free_at_ms if closed else None,
+        "free_at": live.closed_until_ms(machine.time_ms) or None,
     }
 
 

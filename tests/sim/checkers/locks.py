@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from coordsvc.base.ids import Index, Millis, SessionId
+from coordsvc.base.ids import Index, SessionId
 from tests.sim.verdicts import WrongResult
 from tests.sim.world import MS, Micros
 
@@ -30,7 +30,7 @@ class _Lock:
     token_last: Index = 0
     shared_last: Index = 0
     """The token of the last grant that was shared."""
-    free_at_ms: Millis = 0
+    free_at: Micros = 0
 
 
 class LockTableChecker:
@@ -44,8 +44,8 @@ class LockTableChecker:
         queue = self._lock(path).queue
         queue[request] = _Claim(request, session, shared)
 
-    def granted(self, path: str, *, request: Index, token: Index, stamp_ms: Millis) -> None:
-        """A claim becomes a holder, by the entry with this stamp."""
+    def granted(self, path: str, *, request: Index, token: Index, now: Micros) -> None:
+        """A claim becomes a holder, by an entry that is first applied `now`."""
         lock = self._lock(path)
         claim = lock.queue.get(request)
         what = f"lock {path}, claim {request}"
@@ -58,7 +58,7 @@ class LockTableChecker:
         together = claim.shared and lock.holders and token == lock.token_last == lock.shared_last
         grows = token > lock.token_last or together
         _demand(grows, f"{what}: token {token} after token {lock.token_last}")
-        early = stamp_ms < lock.free_at_ms
+        early = now < lock.free_at
         _demand(not early, f"{what}: granted during the lock-delay of an expired holder")
         del lock.queue[request]
         lock.holders[request] = claim
@@ -66,14 +66,14 @@ class LockTableChecker:
         if claim.shared:
             lock.shared_last = token
 
-    def gone(self, path: str, *, request: Index, free_at_ms: Millis = 0) -> None:
+    def gone(self, path: str, *, request: Index, free_at: Micros = 0) -> None:
         """A claim ends, held or waiting. After an unclean end, nobody may hold the lock before
-        the stamps reach `free_at_ms`."""
+        `free_at`, in true time: stamps do not show how long an entry waited for its commit."""
         lock = self._lock(path)
         known = lock.holders.pop(request, None) or lock.queue.pop(request, None)
         if known is None:
             raise WrongResult(f"lock {path}: claim {request} ended twice, or never was")
-        lock.free_at_ms = max(lock.free_at_ms, free_at_ms)
+        lock.free_at = max(lock.free_at, free_at)
 
     def holders(self, path: str) -> dict[Index, Index]:
         """Return the token of each claim that holds the lock."""
@@ -81,7 +81,7 @@ class LockTableChecker:
 
     def lifted(self, path: str) -> None:
         """A break has ended the lock delay, if there was one."""
-        self._lock(path).free_at_ms = 0
+        self._lock(path).free_at = 0
 
     def session_ended(self, session: SessionId) -> None:
         """A session has ended, and everything that goes with it was reported as `gone`."""

@@ -37,6 +37,10 @@ class ClusterTimeChecker:
         self._last_of: dict[NodeId, Millis] = {}
         """The last stamp in the log of each that leads."""
 
+    def shortest(self, delay_ms: Millis) -> Micros:
+        """Return in how little true time so much cluster time may pass."""
+        return (delay_ms - ROUNDING_MS) * MS * MILLION // self._rate_max
+
     def restarted(self, node: NodeId) -> None:
         """A server has started."""
         self._fresh[node] = None

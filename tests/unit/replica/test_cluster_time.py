@@ -167,6 +167,35 @@ def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(names, is_res
     assert 9_900 <= cluster.now - began <= (13_000 if is_restarted else 10_300)
 
 
+@pytest.mark.parametrize("leader_changes", [False, True])
+def test_a_lock_delay_is_not_used_up_while_the_end_waits_for_its_commit(leader_changes):
+    cluster = Cluster(known=True)
+    cluster.advance(1_000)
+    holder = cluster.client(cluster.leader, timeout_ms=60_000)
+    other = cluster.client(cluster.leader, timeout_ms=60_000)
+    holder.do(ops.ACQUIRE, "/l", False, True, 3_000, "")
+    cluster.settle()
+    for name in cluster.followers:
+        cluster.members[name].slow_disk = True
+    cluster[cluster.leader].administer(ops.END_SESSION, [holder.session, ""], lambda _: None)
+    cluster.advance(3_500)
+    other.do(ops.ACQUIRE, "/l", False, True, 0, "")
+    cluster.advance(100)
+    assert holder.session in cluster[cluster.leader].machine.sessions.by_id, "it may act"
+    for member in cluster.members.values():
+        member.slow_disk = False
+    cluster.settle()
+    began = cluster.now
+    assert holder.session not in cluster[cluster.leader].machine.sessions.by_id
+    if leader_changes:
+        cluster.stop(cluster.leader)
+        cluster.elect()
+    while not cluster[cluster.leader].machine.locks.by_path["/l"].holders:
+        cluster.advance(50)
+        assert cluster.now - began < 6_000
+    assert cluster.now - began >= 3_000
+
+
 def test_a_leader_that_is_behind_its_log_does_not_use_the_last_stamp_again():
     """To who has long had that stamp, a delay that begins with it would seem long over."""
     cluster = Cluster(known=True)

@@ -74,6 +74,9 @@ class Cell:
     def expire(self, session):
         return self.internal(ops.EXPIRE_SESSION, session)
 
+    def begin_delays(self):
+        return self.internal(ops.BEGIN_DELAYS, self.machine.revision)
+
     def tick(self, after_ms=0):
         self.now += after_ms
         return self.internal(ops.TICK)

@@ -95,6 +95,7 @@ def test_its_locks_are_given_up_with_the_last_of_its_nodes(cell, owner, clean):
         assert next(iter(cell.machine.locks.by_path["/lock"].holders.values())).session == owner
         last = cell.tick()
     assert [change.session for change in last.lock_changes] == [other] * clean
+    cell.begin_delays()
     granted = cell.tick(5_000)
     assert [change.session for change in granted.lock_changes] == [other] * (not clean)
 

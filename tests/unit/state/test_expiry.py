@@ -135,6 +135,8 @@ def test_a_lock_in_use_or_delayed_keeps_container_and_ttl_nodes(cell):
     cell.acquire(session, "/t", delay=IDLE * 4)
     cell.acquire(session, "/c", delay=IDLE * 4)
     cell.expire(session)
+    assert cell.tick(IDLE * 4).events == ()
+    cell.begin_delays()
     assert cell.tick(IDLE * 2).events == ()
     applied = cell.tick(IDLE * 2)
     assert [e.path for e in applied.events] == []

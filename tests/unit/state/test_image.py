@@ -127,16 +127,20 @@ def test_a_capture_shows_the_state_at_its_beginning_whatever_happens_meanwhile(
         assert canonical(StateMachine.restore(chunks)) == expected
 
 
-@pytest.mark.parametrize("is_prolonged", [False, True])
-def test_a_lock_delay_that_changes_meanwhile_is_captured_as_it_was(cell, canonical, is_prolonged):
+@pytest.mark.parametrize("change", ["begins", "is prolonged", "ends"])
+def test_a_lock_delay_that_changes_meanwhile_is_captured_as_it_was(cell, canonical, change):
     holder, waiting = cell.open("holder"), cell.open("waiting")
     cell.create(holder, "/l")
     cell.acquire(holder, "/l", delay=700)
     cell.acquire(waiting, "/l")
     cell.expire(holder)
+    if change != "begins":
+        cell.begin_delays()
     expected = canonical(cell.machine)
     capture = cell.machine.capture()
-    cell.internal(ops.PROLONG_DELAYS, 5) if is_prolonged else cell.tick(700)
+    cell.begin_delays()
+    if change != "begins":
+        cell.tick(700) if change == "ends" else cell.internal(ops.PROLONG_DELAYS, 5)
     chunks = list(iter(capture.next_chunk, None))
     assert canonical(StateMachine.restore(chunks)) == expected != canonical(cell.machine)
 

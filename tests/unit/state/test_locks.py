@@ -144,6 +144,7 @@ def test_lock_delay_holds_after_an_unclean_loss(cell, end):
     wanted = cell.acquire(b, "/l").revision
     ended = cell.expire(a) if end == "expire" else cell.internal(ops.END_SESSION, a, "why")
     assert ended.lock_changes == ()
+    cell.begin_delays()
     assert cell.machine.next_due_ms() == cell.now + 500
     assert cell.tick(499).lock_changes == ()
     assert cell.acquire(b, "/l", wait=False).code == codes.LOCKED
@@ -169,6 +170,7 @@ def test_an_acquire_after_the_delay_needs_no_tick_and_keeps_the_order(cell):
     a, b, c = cell.open(), cell.open(), cell.open()
     cell.acquire(a, "/l", delay=500)
     cell.expire(a)
+    cell.begin_delays()
     first = cell.acquire(b, "/l").revision
     cell.now += 500
     applied = cell.acquire(c, "/l")
@@ -180,6 +182,7 @@ def test_a_delay_that_is_prolonged_outlasts_a_leap_of_time(cell):
     a, b = cell.open(), cell.open()
     cell.acquire(a, "/l", delay=500)
     cell.expire(a)
+    cell.begin_delays()
     cell.acquire(b, "/held")
     cell.acquire(b, "/l")
     cell.now += 100 + 60_000
@@ -189,11 +192,15 @@ def test_a_delay_that_is_prolonged_outlasts_a_leap_of_time(cell):
     assert cell.tick(1).lock_changes
 
 
-def test_break_lifts_the_delay(cell):
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_break_lifts_the_delay(cell, has_begun):
     a, b = cell.open(), cell.open()
     cell.acquire(a, "/l", delay=500)
     cell.expire(a)
+    if has_begun:
+        cell.begin_delays()
     assert cell.do(b, ops.BREAK, "/l", "").value == 0
+    assert cell.begin_delays().value == 0
     assert cell.acquire(b, "/l", wait=False).code == codes.OK
 
 
@@ -204,6 +211,7 @@ def test_a_node_with_a_live_lock_cannot_be_deleted(cell):
     assert cell.delete(b, "/x", recursive=True).code == codes.LOCKED
     cell.expire(a)
     assert cell.delete(b, "/x/l").code == codes.LOCKED, "delayed"
+    cell.begin_delays()
     cell.tick(100)
     assert cell.delete(b, "/x", recursive=True).value == 2
     assert held
@@ -239,6 +247,7 @@ def test_a_lock_delay_lasts_although_the_ephemeral_node_goes(cell, holder):
     cell.machine = machine = StateMachine.restore(cell.image())
     waiting = cell.acquire(b, "/e")
     assert waiting.value[0] == ops.WAITING
+    cell.begin_delays()
     assert cell.tick(499).lock_changes == ()
     assert [each.request for each in cell.tick(1).lock_changes] == [waiting.revision]
     cell.release(b, "/e", waiting.revision)
@@ -250,6 +259,7 @@ def test_a_closed_lock_without_a_node_is_forgotten_when_its_time_has_come(cell):
     cell.create(a, "/e", kind=ops.EPHEMERAL)
     cell.acquire(a, "/e", delay=500)
     cell.expire(a)
+    cell.begin_delays()
     cell.tick(500)
     assert not cell.machine.locks.by_path
     assert cell.machine.next_due_ms() is None

@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import codes, ops
+from coordsvc.state import versions
 from coordsvc.state.machine import StateMachine
 from tests.garbage import left_in_cycles
 from tests.unit.state.conftest import Cell
@@ -109,12 +110,13 @@ def test_random_requests_never_raise(requests):
             machine.apply(index, 1, msgpack.packb([session, [op, index, index, *arguments]]))
 
 
-def random_life(seed, steps=1500):
+def random_life(seed, version=versions.OLDEST, steps=1500):
     """Yield entries of a busy cluster; deterministic by seed."""
     chance = random.Random(seed)
     paths = [f"/{a}/{b}" for a in "abc" for b in "xyz"] + ["/a", "/b", "/c"]
     sessions = []
-    for index in range(1, steps + 1):
+    yield 1, 20, msgpack.packb([0, [ops.RAISE_VERSION, 0, 0, version]])
+    for index in range(2, steps + 1):
         path = chance.choice(paths)
         guards = [[path, chance.randrange(1, index + 1)]] if chance.random() < 0.05 else []
         create = [ops.CREATE, path, b"d%d" % index, chance.choice([0, 0, 1, 2, 3]),
@@ -140,6 +142,8 @@ def random_life(seed, steps=1500):
             session = 0
         elif chance.random() < 0.05:
             session, request = 0, [ops.TICK]
+        elif chance.random() < 0.02:
+            session, request = 0, [ops.BEGIN_DELAYS, chance.randrange(index // 2, index)]
         serial = index if chance.random() < 0.95 else chance.randrange(1, index + 1)
         entry = [session, [request[0], serial, max(1, serial - 5), *request[1:]]]
         yield index, index * 20, msgpack.packb(entry)
@@ -174,9 +178,12 @@ def test_the_seed_of_hashes_changes_nothing():
     assert len(seen) == 1
 
 
+@pytest.mark.parametrize("version", [versions.OLDEST, versions.NEWEST])
 @pytest.mark.parametrize("seed", range(3))
-def test_a_replica_restored_at_any_point_goes_on_like_the_others(seed, canonical, read_image):
-    entries = list(random_life(seed))
+def test_a_replica_restored_at_any_point_goes_on_like_the_others(
+    seed, version, canonical, read_image
+):
+    entries = list(random_life(seed, version))
     machine, restored = StateMachine(), StateMachine()
     for at, entry in enumerate(entries):
         one, two = machine.apply(*entry), restored.apply(*entry)

@@ -30,6 +30,7 @@ INTERNAL = {
     ops.EXPIRE_SESSION: [5],
     ops.TICK: [],
     ops.PROLONG_DELAYS: [5],
+    ops.BEGIN_DELAYS: [5],
     ops.END_SESSION: [5, "why"],
 }
 

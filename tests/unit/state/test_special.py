@@ -51,6 +51,7 @@ def test_they_stay_below_a_node_that_would_have_gone_with_its_session(cell, cano
         assert (ended.code, ended.events, ended.lock_changes) == (codes.OK, (), ())
         node = each.machine.tree.nodes["/zookeeper"]
         assert (node.kind, node.owner, len(node.children)) == (ops.PERSISTENT, 0, 2)
+        each.begin_delays()
         (granted,) = each.tick(5_000).lock_changes  # no sooner, and it was not lost
         assert (granted.session, granted.request) == (other, waits.revision)
         assert each.create(other, "/zookeeper/more").code == codes.OK

@@ -40,6 +40,7 @@ OPERATIONS = {
     "TICK": 66,
     "END_SESSION": 67,
     "PROLONG_DELAYS": 69,
+    "BEGIN_DELAYS": 70,
     "RAISE_VERSION": 68,
     "SET_ACL": 80,
     "CREATE_ACL": 81,

@@ -14,8 +14,8 @@ class Table(LockTableChecker):
     def ask(self, request: int, *, shared: bool = False) -> None:
         self.asked("/l", request=request, session=request, shared=shared)
 
-    def grant(self, request: int, *, token: int, stamp_ms: int = 0) -> None:
-        self.granted("/l", request=request, token=token, stamp_ms=stamp_ms)
+    def grant(self, request: int, *, token: int, now: int = 0) -> None:
+        self.granted("/l", request=request, token=token, now=now)
 
 
 def test_a_lock_is_handed_on_in_the_order_of_asking() -> None:
@@ -94,11 +94,11 @@ def test_a_grant_during_the_lock_delay() -> None:
     table = Table()
     table.ask(1)
     table.ask(2)
-    table.grant(1, token=1, stamp_ms=100)
-    table.gone("/l", request=1, free_at_ms=500)
+    table.grant(1, token=1, now=100)
+    table.gone("/l", request=1, free_at=500)
     with pytest.raises(WrongResult, match="lock-delay"):
-        table.grant(2, token=2, stamp_ms=499)
-    table.grant(2, token=2, stamp_ms=500)
+        table.grant(2, token=2, now=499)
+    table.grant(2, token=2, now=500)
 
 
 def test_clients_may_hold_one_after_the_other() -> None:
