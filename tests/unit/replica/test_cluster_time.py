@@ -164,6 +164,7 @@ def test_a_lock_delay_lasts_as_long_as_was_asked_for_whoever_leads(names, is_res
     cluster.advance(3_000)
     while "/l" in cluster[cluster.leader].machine.locks.by_path:
         cluster.advance(50)
+        assert cluster.now - began < 20_000
     assert 9_900 <= cluster.now - began <= (13_000 if is_restarted else 10_300)
 
 

@@ -10,6 +10,7 @@ from coordsvc.replica.due import DueWork
 from coordsvc.replica.liveness import Liveness
 from coordsvc.state import expiry
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.parsing import read_entry
 
 
 class Proposals:
@@ -55,6 +56,17 @@ def test_a_tick_is_asked_for_when_something_is_due_and_not_again_before_it_is_ap
     proposals.queued.clear()
     due.propose(machine, 0, 501)
     assert len(proposals.queued) == 1
+
+
+def test_delays_are_to_begin_up_to_what_is_applied_not_to_the_end_of_the_log():
+    proposals, machine = Proposals(), StateMachine()
+    due = DueWork(Raft(), Liveness(), proposals, chance=random.Random(1), log=SilentLogger())
+    machine.revision = 40
+    machine.locks.pending_delays.set("/l", 30)
+    due.propose(machine, 0, 0)
+    due.propose(machine, 50, 50)
+    ((op, _, _, revision),) = [read_entry(data)[3] for data in proposals.queued]
+    assert (op, revision) == (ops.BEGIN_DELAYS, 40)
 
 
 def test_every_member_keeps_up_with_deadlines_that_have_moved(cluster, monkeypatch):

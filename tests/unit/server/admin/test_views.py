@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coordsvc.base.vocabulary import messages
 from coordsvc.server.admin import views
-from coordsvc.state.locks import Lock
+from coordsvc.state.locks import Lock, PendingDelay
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.sessions import Session
 from coordsvc.state.znode import Znode
@@ -25,6 +25,8 @@ def test_a_lock_delay_is_shown_while_it_lasts():
     assert views.lock(machine, "/l")["free_at"] == 500
     machine.time_ms = 500
     assert views.lock(machine, "/l")["free_at"] is None
+    lock.pending = PendingDelay(revision=7, delay_ms=300)
+    assert views.lock(machine, "/l")["free_at"] == 800
 
 
 def test_ids_of_sessions_are_strings_because_readers_of_json_lose_digits():
