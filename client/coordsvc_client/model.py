@@ -184,7 +184,7 @@ class LockInfo:
     holders: tuple[LockClaim, ...]
     queue: tuple[LockClaim, ...]
     free_at: int
-    """Milliseconds since 1970 until which a lock-delay keeps the lock closed, else 0."""
+    """Milliseconds since 1970 until which a lock-delay keeps the lock closed at least, else 0."""
     holding: int = 0
     """How many hold it; of very many, `holders` are the first."""
     waiting: int = 0

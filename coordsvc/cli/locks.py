@@ -109,8 +109,9 @@ def show(name: str) -> None:
 def _delay(lock: Lock) -> str | None:
     if not lock.free_at_ms:
         return None
-    left = output.duration(lock.free_at_ms - time.time() * 1000)
-    return f"{lock.path} is closed for {left} more: a holder with a lock delay has vanished"
+    left_ms = lock.free_at_ms - time.time() * 1000  # none, while the cluster cannot write
+    how_long = f" for {output.duration(left_ms)} more" if left_ms > 0 else ""
+    return f"{lock.path} is closed{how_long}: a holder with a lock delay has vanished"
 
 
 def _claim_rows(state: str, claims: Claims) -> Iterator[Fields]:

@@ -4,9 +4,9 @@ A lock exists in the table only while it is held, waited for or closed by a lock
 tokens are revisions of grants, so they grow from one grant to the next even when the lock was
 forgotten in between; for that, one entry grants a lock at most once.
 
-A lock delay does not count from the stamp of the entry that ends a claim: the holder may act until
-that entry is committed, however long that takes. The delay is pending, and the lock closed, until
-a leader that has applied the entry says so with a later one.
+A lock delay does not count from the stamp of the entry that ends a claim: the holder is not told
+before that entry is committed, however long that takes. The delay is pending, and the lock closed,
+until a leader that has applied the entry says so with a later one.
 """
 
 from __future__ import annotations

@@ -58,6 +58,8 @@ def test_a_lock_that_its_delay_keeps_closed_is_not_called_free(ctl, server):
     assert ctl("locks", "show", "a").stdout == closed
     server.answers[ops.LOCK_GET] = (codes.OK, ["/locks/a", [], [WAITER], 90_000])
     assert closed in ctl("locks", "show", "a").stderr
+    server.answers[ops.LOCK_GET] = (codes.OK, ["/locks/a", [], [], 1])
+    assert ctl("locks", "show", "a").stdout.startswith("/locks/a is closed: a holder")
 
 
 @pytest.mark.parametrize(("count", "text"), [(2, "2 lost it"), (0, "nobody held it")])

@@ -58,6 +58,7 @@ function group(lock) {
   const { path, holders, waiters, free_at: freeAt } = lock;
   const shown = open.has(path) ? waiters : waiters.slice(0, WAITERS_SHOWN);
   const closed = freeAt === null ? null : Math.max(0, freeAt - now());
+  const howLong = closed ? ` for ${duration(closed)}` : "";
   return h(
     "tbody",
     { key: path },
@@ -75,7 +76,7 @@ function group(lock) {
       h(
         "tr",
         {},
-        h("td", { colspan: "4" }, `Closed for ${duration(closed)}: its holder vanished.`),
+        h("td", { colspan: "4" }, `Closed${howLong}: its holder vanished.`),
       ),
     holders.map((one) => row(one.shared ? "shares" : "holds", one)),
     others(lock.holders_total - holders.length, "share it"),
