@@ -16,7 +16,7 @@ class ClusterView:
     """The latest word on each; empty until a server has said it."""
 
     __slots__ = (
-        "_has_warned", "id", "leader", "leader_address", "name", "node", "node_address", "servers",
+        "id", "leader", "leader_address", "name", "node", "node_address", "refusal", "servers",
         "warn",
     )  # fmt: skip
 
@@ -34,7 +34,8 @@ class ClusterView:
         """Where the members are."""
         self.warn: Callable[[str], None] | None = None
         """Tells a person that another cluster was met: a mere watcher has no call to fail."""
-        self._has_warned = False  # since the last welcome
+        self.refusal: str | None = None
+        """What the first server of another cluster has said since the last welcome."""
 
     @property
     def is_alone(self) -> bool:
@@ -59,7 +60,7 @@ class ClusterView:
                 raise FrameError("a welcome of no known shape")
         if self.name not in ("", name) and self.name not in formerly:
             raise OtherCluster(f"this server belongs to cluster {name}, not {self.name}")
-        self.name, self.node, self._has_warned = name, node, False
+        self.name, self.node, self.refusal = name, node, None
         self.node_address = more[2] if more[2:] and isinstance(more[2], str) else ""
         # Also none: the cluster may have been restored from a backup that is older than its id.
         self.id = more[3] if more[3:] and isinstance(more[3], int) else 0
@@ -68,9 +69,10 @@ class ClusterView:
 
     def receive_refusal(self, code: int, text: str) -> None:
         """Take a GOODBYE in place of a welcome; warn of the first that is another cluster's."""
-        if code == codes.BAD_ARGUMENTS and self.name and self.warn and not self._has_warned:
-            self._has_warned = True
-            self.warn(f"refused: {text}")
+        if code == codes.BAD_ARGUMENTS and self.name and self.refusal is None:
+            self.refusal = text
+            if self.warn:
+                self.warn(f"refused: {text}")
 
     def receive_news(self, leader: str, address: str, rest: list[object]) -> None:
         """Take who leads, where the members are, and the id; a server of before says less."""

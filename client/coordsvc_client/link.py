@@ -77,8 +77,12 @@ class Link(Owner):
 
     @property
     def fault(self) -> str:
-        """Why the last attempt to connect, or the last connection, was of no use."""
-        return self._route.fault
+        """Why the last attempt to connect, or the last connection, was of no use.
+
+        An address at which nobody listens does not hide that another cluster was met.
+        """
+        fault, refusal = self._route.fault, self.conversation.cluster.refusal
+        return f"{fault}; refused before: {refusal}" if refusal and refusal not in fault else fault
 
     async def close(self) -> None:
         """Drop the connection and make no other."""

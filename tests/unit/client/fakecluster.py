@@ -160,7 +160,7 @@ class FakeCluster:
     def greet(self, pipe, hello):
         _, _, _, session, password, timeout_ms, *_ = hello
         if self.refuse_hello is not None:
-            pipe.goodbye(self.refuse_hello)
+            pipe.goodbye(self.refuse_hello, "not now")
             return
         if session == 0:
             self.revision += 1

@@ -7,6 +7,7 @@ import pytest
 from coordsvc_client import (
     Closed,
     State,
+    Timeout,
 )
 from coordsvc_client.conversation import Conversation
 from coordsvc_client.requests import WINDOW, ignore
@@ -48,6 +49,19 @@ async def test_another_cluster_in_the_place_of_its_own_is_warned_of_once_each_ti
         assert c.state is State.CONNECTED
     await c.close()
     assert [each.levelname for each in caplog.records] == ["WARNING"] * 2
+
+
+@virtual
+async def test_a_dead_address_does_not_hide_that_another_cluster_was_met():
+    cluster = FakeCluster(("n1", "n2"))
+    c = await cluster.connect(session=False)
+    cluster.refuse_hello = codes.BAD_ARGUMENTS
+    cluster.drop()
+    await asyncio.sleep(5)
+    cluster.down.update(cluster.nodes)
+    with pytest.raises(Timeout, match=r"2181: n\d; refused before: not now"):
+        await c.get("/")
+    await c.close()
 
 
 @virtual
