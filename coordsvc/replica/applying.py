@@ -24,10 +24,10 @@ PUT_OFF_MAX: Final = 4_096
 """Entries that gather where nobody looks; whoever comes waits for them. Housekeeping is nearly
 always sooner, and at another time on each follower, so that not all of them are busy."""
 CHANGES_PER_TURN_MAX: Final = 1_000
-"""Nodes changed by entries that change several, or looked at by those that then fail: whoever has
-more to do goes on in the next turn.
+"""Nodes and locks changed by entries that change several, or looked at by those that then fail:
+whoever has more to do goes on in the next turn.
 
-The sessions of one machine end together, and each may have thousands of ephemerals.
+The sessions of one machine end together, and each may have thousands of ephemerals or claims.
 """
 
 

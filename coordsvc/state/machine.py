@@ -290,6 +290,7 @@ class StateMachine:
             )
         if turn.lock_changes:
             applied.lock_changes = turn.lock_changes
+            self.tree.effort += len(turn.lock_changes)
         applied.ended = turn.ended
         applied.opened = turn.opened
         self._digest.take(turn.revision, turn.time_ms, applied)
@@ -398,6 +399,7 @@ class StateMachine:
         session = self.sessions.by_id.get(session_id)
         if session is None:
             return False
+        self.tree.effort += len(session.claims)
         ephemerals = session.ephemerals
         if (
             len(ephemerals) > limits.EPHEMERALS_AT_ONCE_MAX
@@ -439,12 +441,15 @@ class StateMachine:
 
     def _begin_delays(self, turn: Turn, command: Command) -> Outcome:
         assert isinstance(command, BeginDelays)
-        return codes.OK, self.locks.begin_delays(turn, command.revision)
+        begun = self.locks.begin_delays(turn, command.revision)
+        self.tree.effort += begun
+        return codes.OK, begun
 
     def _tick(self, turn: Turn, _command: Command) -> Outcome:
         if self.sessions.ending:
             self._go_on_ending(turn)
         opening = self.locks.delays.take_due(turn.time_ms, limits.DUE_PER_TICK_MAX)
+        self.tree.effort += len(opening)
         for path in opening:
             self.locks.settle(turn, path)
         going = self.expiry.take_due(turn.time_ms, limits.DUE_PER_TICK_MAX - len(opening))

@@ -41,7 +41,7 @@ class Tree:
         self.version = versions.OLDEST
         """Of the state machine: what the operations do."""
         self.effort = 0
-        """Nodes walked or put back, of which no event tells. Not of the state."""
+        """Nodes walked or put back, and locks changed: what no event tells. Not of the state."""
         self._journal: list[_Change] | None = None
         """What `undo` needs; None outside transactions."""
 
