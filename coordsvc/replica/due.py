@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from typing import Final
+
+from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.ports import Chance, Logger
 from coordsvc.base.values import Value
@@ -12,11 +15,15 @@ from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.proposing import Proposals
 from coordsvc.state.machine import StateMachine
 
+LATE_MS: Final = 1_000
+"""What has been due for so long is not left to housekeeping, which gets through 20,000 a second:
+clients can make more. Smaller bursts are, for a tick holds up the writes behind it."""
+
 
 class DueWork:
     """The leader's timers of the state machine."""
 
-    __slots__ = ("_asked", "_chance", "_liveness", "_log", "_proposals", "_raft")
+    __slots__ = ("_asked", "_chance", "_liveness", "_log", "_proposals", "_raft", "is_late")
 
     def __init__(
         self,
@@ -34,6 +41,8 @@ class DueWork:
         self._log = log
         self._asked: Index = 0
         """The state shows what came of the last asking at this revision, or later."""
+        self.is_late = False
+        """Whether to `go_on` after each apply."""
 
     def lead(self, machine: StateMachine, now: Millis, unproven_ms: Millis) -> None:
         """Begin as the new leader: every session was heard from just now.
@@ -57,14 +66,26 @@ class DueWork:
         for session in self._liveness.lapse(now):
             self._log.info("session lapsed", session=session)
             self._propose(ops.EXPIRE_SESSION, session)
+        self.go_on(machine, wall_ms)
+
+    def go_on(self, machine: StateMachine, time_ms: Millis) -> bool:
+        """Propose the next portion of what is due at cluster time `time_ms`; tell if one was.
+
+        None is before the state shows what came of the last.
+        """
         if self._asked > machine.revision:
-            return
-        if machine.locks.pending_delays.due_at:
+            return False
+        pending = len(machine.locks.pending_delays.due_at)
+        if pending:
             self._asked = self._raft.last_index + 1
             self._propose(ops.BEGIN_DELAYS, machine.revision)
-        if machine.next_due_ms(wall_ms) is not None:
+        due_ms = machine.next_due_ms(time_ms)
+        if due_ms is not None:
             self._asked = self._raft.last_index + 1
             self._propose(ops.TICK)
+        is_overdue = due_ms is not None and due_ms <= time_ms - LATE_MS
+        self.is_late = is_overdue or pending > limits.DUE_PER_TICK_MAX
+        return self._asked > machine.revision
 
     def tell_time(self) -> None:
         """Have an entry stamped, by which others know the time, should they lead.

@@ -98,7 +98,7 @@ class Turning:
         self.members.gate.time_ms = self.cluster_time.known_ms
         self._wall_ms: Millis = 0
         self._applied_before: Index = 0  # when commands were last seen to wait for the log
-        self._lacking = False  # a follower lacks more than one message carries: the next turn's
+        self._more = False  # is left to the next turn: what a follower lacks, or a late tick
         self._log_may_be_long = True  # looked at 20 times a second, and after many entries
         self.now = now  # of this turn
 
@@ -172,7 +172,7 @@ class Turning:
         """Apply what is decided and answer who waits for it.
 
         Returns whether another turn is wanted at once: what was gathering, or came behind a
-        greeting, greetings for which there was no room, or a snapshot that is due.
+        greeting, greetings for which there was no room, a tick that is late, or a snapshot.
         """
         if not self.health.halted:
             machine, compaction = self.machine, self.snapshots.compaction
@@ -184,6 +184,8 @@ class Turning:
                 self._log_may_be_long |= machine.revision >= self.snapshots.look_at
                 if self._regime[0] != self.node:
                     self._applying.put_off(machine.revision, self.decided, self.desk, self.reads)
+                elif self._due.is_late and self._due.go_on(machine, machine.time_ms):
+                    self._more = True
             self.reads.serve(machine.revision)
             if self._log_may_be_long or compaction.asked:
                 self._log_may_be_long = False
@@ -192,7 +194,7 @@ class Turning:
             if self.reads.behind and self.reads.are_ripe(machine.revision):
                 return True
         unsent = bool(self.desk.outgoing or self.reads.unasked)
-        return self._proposals.held or self._lacking or (unsent and self.raft.leader is not None)
+        return self._proposals.held or self._more or (unsent and self.raft.leader is not None)
 
     def _exchange(self, now: Millis) -> None:
         """Give Raft what came in, and take what it wants, until it wants nothing more."""
@@ -205,7 +207,7 @@ class Turning:
             ready = self.raft.ready()
             if ready is not NOTHING:
                 self._carry_out(ready, now)
-            again, self._lacking = ready.leadership_changed, ready.more
+            again, self._more = ready.leadership_changed, ready.more
 
     def _pass_on(self, leader: NodeId, now: Millis) -> None:
         """Propose commands here, or send them to the leader; the same with reads."""

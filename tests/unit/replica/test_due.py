@@ -4,10 +4,13 @@ import random
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
-from coordsvc.replica.due import DueWork
+from coordsvc.replica.due import LATE_MS, DueWork
 from coordsvc.replica.liveness import Liveness
+from coordsvc.replica.replica import Replica
+from coordsvc.replica.turning import HOUSEKEEPING_MS
 from coordsvc.state import expiry
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.parsing import read_entry
@@ -67,6 +70,51 @@ def test_delays_are_to_begin_up_to_what_is_applied_not_to_the_end_of_the_log():
     due.propose(machine, 50, 50)
     ((op, _, _, revision),) = [read_entry(data)[3] for data in proposals.queued]
     assert (op, revision) == (ops.BEGIN_DELAYS, 40)
+
+
+def test_expiry_goes_gently_at_first_and_does_not_fall_far_behind(cluster, monkeypatch):
+    """Or nodes that are made faster than housekeeping takes them would pile up without a bound."""
+    monkeypatch.setattr(limits, "DUE_PER_TICK_MAX", 1)
+    client = cluster.client(cluster.leader, timeout_ms=3_600_000)
+    tree = cluster[cluster.leader].machine.tree
+    before = len(tree)
+    for number in range(100):
+        client.do(ops.CREATE, f"/{number}", b"", ops.TTL, False, False, 100, [])
+    cluster.advance(LATE_MS)
+    assert 80 <= len(tree) - before < 100
+    cluster.advance(100 + 2 * HOUSEKEEPING_MS)
+    assert len(tree) == before
+    last = cluster[cluster.leader].raft.last_index
+    cluster.advance(1_000)
+    assert cluster[cluster.leader].raft.last_index == last
+
+
+def test_a_late_tick_is_given_a_turn_at_once(cluster, monkeypatch):
+    monkeypatch.setattr(limits, "DUE_PER_TICK_MAX", 1)
+    original, wanted = Replica.catch_up, []
+
+    def catch_up(replica, now):
+        queued = len(replica._proposals._commands)
+        again = original(replica, now)
+        if len(replica._proposals._commands) > queued:
+            wanted.append(again)
+        return again
+
+    client = cluster.client(cluster.leader, timeout_ms=3_600_000)
+    for number in range(50):
+        client.do(ops.CREATE, f"/{number}", b"", ops.TTL, False, False, 100, [])
+    monkeypatch.setattr(Replica, "catch_up", catch_up)
+    cluster.advance(2 * LATE_MS)
+    assert set(wanted) == {True}
+
+
+def test_many_delays_begin_without_a_pause_between_their_portions(cluster, monkeypatch):
+    monkeypatch.setattr(limits, "DUE_PER_TICK_MAX", 2)
+    holder = cluster.client(cluster.leader, timeout_ms=1_000)
+    for number in range(100):
+        holder.do(ops.ACQUIRE, f"/{number}", False, True, 60_000, "")
+    cluster.advance(1_500)
+    assert len(cluster[cluster.leader].machine.locks.delays.due_at) == 100
 
 
 def test_every_member_keeps_up_with_deadlines_that_have_moved(cluster, monkeypatch):
