@@ -25,6 +25,8 @@ GREETINGS_PER_TURN_MAX: Final = 64  # each lets in a client, and all it has sent
 
 Waiting: TypeAlias = tuple[Client, int, object]
 """Who asked, the serial, and what the conversation will be given to serve."""
+Group: TypeAlias = tuple[Index, Millis, list[Waiting]]
+"""The index for which reads wait, when they are given up, and the reads."""
 
 
 def is_served_at_once(consistency: int, min_revision: Index, applied: Index) -> bool:
@@ -38,8 +40,8 @@ class ReadQueue:
 
     __slots__ = (
         "_asked", "_gone", "_in_vain", "_is_slow", "_looked_at", "_new", "_overdue", "_patient",
-        "_token", "_told", "_trust_until", "behind", "doubt_from", "is_urgent", "owed", "owed_from",
-        "told_from",
+        "_ripe_at", "_token", "_told", "_trust_until", "behind", "doubt_from", "is_urgent", "owed",
+        "owed_from", "told_from",
     )  # fmt: skip
 
     def __init__(self, token: int = 0) -> None:
@@ -54,9 +56,11 @@ class ReadQueue:
         self._patient: list[Waiting] = []
         self._asked: dict[int, tuple[Millis, list[Waiting], list[SessionId]]] = {}
         """By token: since when its answer speaks, for which reads, and of whom it was told."""
-        self.behind: deque[tuple[Index, Millis, list[Waiting]]] = deque()
-        """Groups confirmed at an index not yet applied, and single reads that ask for a revision:
-        (index, give up at, reads). Few at any time, so a deque that is walked will do."""
+        self.behind: deque[Group] = deque()
+        """Groups confirmed at an index not yet applied, and single reads that ask for a revision.
+        Thousands may wait: it is walked only when one is ripe."""
+        self._ripe_at: Index = 0
+        """The least index in `behind`, unless that is empty."""
         self.doubt_from: Millis = -1
         """When the first round was asked for that no answer speaks of yet; -1: there is none."""
         self.told_from: Millis = -1
@@ -88,7 +92,7 @@ class ReadQueue:
         self, client: Client, serial: int, read: object, index: Index, give_up: Millis
     ) -> None:
         """Queue a read until the state reaches `index`."""
-        self.behind.append((index, give_up, [(client, serial, read)]))
+        self._wait(index, give_up, [(client, serial, read)])
 
     @property
     def unasked(self) -> bool:
@@ -97,7 +101,7 @@ class ReadQueue:
 
     def are_ripe(self, applied: Index) -> bool:
         """Tell whether `serve` would serve any."""
-        return bool(self.behind) and any(group[0] <= applied for group in self.behind)
+        return bool(self.behind) and self._ripe_at <= applied
 
     def ask(self, now: Millis, touched: Sequence[SessionId] = ()) -> tuple[int, list[SessionId]]:
         """Return the token of a new round for all reads that wait, and whom to tell the leader of.
@@ -142,7 +146,7 @@ class ReadQueue:
             refused = [read for read in reads if read[0].session in over]
             reads = [read for read in reads if read[0].session not in over]
         if reads:
-            self.behind.append((index, give_up, reads))
+            self._wait(index, give_up, reads)
         return refused
 
     def tick(self, now: Millis) -> list[Waiting]:
@@ -197,13 +201,14 @@ class ReadQueue:
 
     def serve(self, applied: Index) -> None:
         """Serve what the state is new enough for; greetings beyond a turn's share stay ripe."""
-        if not self.behind:
+        if not self.behind or self._ripe_at > applied:
             return
         self._drop_gone()
         ripe = [group for group in self.behind if group[0] <= applied]
-        if not ripe:
-            return
-        self.behind = deque(group for group in self.behind if group[0] > applied)
+        if len(ripe) == len(self.behind):
+            self.behind.clear()
+        else:
+            self._keep([group for group in self.behind if group[0] > applied])
         room, left = GREETINGS_PER_TURN_MAX, 0
         for index, give_up, reads in ripe:
             later: list[Waiting] = []
@@ -215,6 +220,7 @@ class ReadQueue:
                         continue
                 client.serve(read)
             if later:  # ahead of what is not ripe yet: that came after them
+                self._ripe_at = min(index, self._ripe_at) if self.behind else index
                 self.behind.insert(left, (index, give_up, later))
                 left += 1
 
@@ -222,12 +228,21 @@ class ReadQueue:
         """Return, and forget, the reads whose revision did not come in time."""
         over = [group for group in self.behind if group[1] <= now]
         if over:
-            self.behind = deque(group for group in self.behind if group[1] > now)
+            self._keep([group for group in self.behind if group[1] > now])
         return [read for group in over for read in group[2]]
 
     def forget(self, client: Client) -> None:
         """The client is gone; nobody wants its answers."""
         self._gone[client] = None
+
+    def _wait(self, index: Index, give_up: Millis, reads: list[Waiting]) -> None:
+        if not self.behind or index < self._ripe_at:
+            self._ripe_at = index
+        self.behind.append((index, give_up, reads))
+
+    def _keep(self, groups: list[Group]) -> None:
+        self.behind = deque(groups)
+        self._ripe_at = min([group[0] for group in groups], default=0)
 
     def _drop_gone(self) -> None:
         if not self._gone:

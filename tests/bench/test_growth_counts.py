@@ -93,6 +93,15 @@ def holders(group: Group, count: int) -> None:
     mutate(group, ops.ACQUIRE, count, lambda _: (SHARED, True, True, 0, ""))
 
 
+def early_reads(group: Group, count: int) -> None:
+    """Let reads wait for a revision that is far ahead."""
+    for talk in visitors(group, FEW):
+        for number in range(count // FEW):
+            wish = [ops.GET, number + 1, ops.SEQUENTIAL, 10**9, PATH]
+            talk.receive_data(framing.encode_frame(wish), group.now)
+    assert len(group.leader.replica.reads.behind) == count
+
+
 def write_under_lock(group: Group, done: Done) -> None:
     """Share a lock, write with its token for a guard, and give it back."""
     requests = group.client.requests
@@ -137,3 +146,8 @@ def test_a_request_costs_the_same_beside_many(grow: Callable[[Group, int], None]
     few, many = cost(grow, FEW), cost(grow, MANY)
     for what, before in few.items():
         assert 100 < many[what] <= before * SLACK, f"{what}: {before:.0f} -> {many[what]:.0f}"
+
+
+@pytest.mark.slow
+def test_a_write_costs_the_same_beside_many_reads_that_wait() -> None:
+    assert cost(early_reads, MANY)["write"] <= cost(early_reads, FEW)["write"] * SLACK

@@ -1,6 +1,8 @@
 """When reads may be served."""
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.reads import (
@@ -328,3 +330,21 @@ def test_greetings_that_were_left_are_not_passed_by_those_of_a_later_round():
     for applied in (7, 8, 8, 8):
         queue.serve(applied)
     assert stranger.served == list(range(4 * share))
+
+
+@given(st.lists(st.tuples(st.sampled_from(["add", "greet", "serve", "tick"]), st.integers(0, 9))))
+def test_reads_are_ripe_exactly_when_the_least_revision_that_waits_is_there(steps):
+    queue = ReadQueue()
+    for do, number in steps:
+        if do == "add":
+            queue.add_behind(Reader(), 1, "read", number, give_up=number * 7 % 10)
+        elif do == "greet":
+            for _ in range(GREETINGS_PER_TURN_MAX + 1):
+                queue.add(Reader(0), 0, "hello")
+            queue.confirmed(queue.ask(0)[0], number, lapsed=[], give_up=100)
+        elif do == "serve":
+            queue.serve(number)
+        else:
+            queue.tick(number)
+        least = min((index for index, _, _ in queue.behind), default=10)
+        assert [at for at in range(10) if queue.are_ripe(at)] == list(range(least, 10))
