@@ -54,6 +54,7 @@ class Deadlines:
             self._queued[path] = due_ms
             heappush(self.heap, _entry(due_ms, path))
             if len(self.heap) > 2 * len(self.due_at) + _SLACK:
+                self.due_at = self.due_at.copy()  # without the places of all that have gone
                 self._queued = self.due_at.copy()
                 self.heap = [_entry(due, key) for key, due in self.due_at.items()]
                 heapify(self.heap)

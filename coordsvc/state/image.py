@@ -110,7 +110,7 @@ class Capture:
             parts.history.compacted,
         )
         self._rows: Iterator[bytes] | None = self._all_rows(
-            pack(header), list(parts.expiry.containers.due_at.items()), parts.history.events
+            pack(header), parts.expiry.containers.due_at.copy(), parts.history.events
         )
 
     def next_chunk(self) -> bytes | None:
@@ -134,7 +134,7 @@ class Capture:
             self._tree.sweep = self._sessions.sweep = self._locks.sweep = None
 
     def _all_rows(
-        self, header: bytes, containers: list[tuple[str, Millis]], events: list[Event]
+        self, header: bytes, containers: dict[str, Millis], events: list[Event]
     ) -> Iterator[bytes]:
         yield header
         count = 0
@@ -147,7 +147,7 @@ class Capture:
                 count += 1
                 yield pack(row)
                 row = sweep.take()
-        for path, due_ms in containers:
+        for path, due_ms in containers.items():
             count += 1
             yield pack((_CONTAINER, path, due_ms))
         for event in events:

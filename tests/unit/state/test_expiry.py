@@ -1,4 +1,5 @@
 import gc
+import sys
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -75,6 +76,17 @@ def test_stale_deadlines_do_not_pile_up():
         deadlines.drop(f"/{due}")
     assert len(deadlines.heap) < 100
     assert deadlines.take_due(10_000, 5) == ["/a"]
+
+
+def test_a_burst_that_is_over_leaves_no_large_table_to_be_walked():
+    deadlines = Deadlines()
+    for due in range(10_000):
+        deadlines.set(f"/{due}", due)
+    deadlines.take_due(10_000, 10_000)
+    for due in range(100):
+        deadlines.set(f"/{due}", due)
+        deadlines.drop(f"/{due}")
+    assert sys.getsizeof(deadlines.due_at) < 10_000
 
 
 def test_a_ttl_node_goes_when_its_data_is_old(cell):

@@ -1,3 +1,4 @@
+import sys
 import tracemalloc
 
 import msgpack
@@ -240,3 +241,14 @@ def test_long_acls_count_in_the_history_alike_after_a_restore(cell, raised, monk
             each.do(session, ops.SET, "/n", b"", -1, [], serial=serial)
         assert len(each.machine.history.events) == (51 if raised == "never" else 8)
     assert other.machine.history.compacted == cell.machine.history.compacted
+
+
+def test_a_capture_makes_no_object_for_each_idle_container(cell):
+    """The collector would look at all of them in one go: 20 ms for 300,000."""
+    session = cell.open()
+    for number in range(500):
+        cell.release(session, f"/{number}", cell.acquire(session, f"/{number}").value[1])
+    before = sys.getallocatedblocks()
+    capture = cell.machine.capture()
+    assert sys.getallocatedblocks() - before < 100
+    capture.abandon()
