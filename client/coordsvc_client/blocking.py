@@ -308,8 +308,9 @@ class Connection:
             give_up = answer_until if is_unanswered else until
             if clock_ms() >= give_up:
                 self.conversation.claims.abandon(claim)
-                if not self._served:
-                    raise Unreachable(self._why())
+                refusal = self.conversation.cluster.refusal
+                if refusal or not self._served:
+                    raise Unreachable(refusal or self._why())
                 if is_unanswered:
                     raise CallFailed(codes.TIMED_OUT, "no answer; a claim goes with the session")
                 raise CallFailed(codes.LOCKED, "the lock did not become free in time")

@@ -19,6 +19,7 @@ from coordsvc_client.lease import WAKE_MS_MAX
 from coordsvc_client.listeners import call, report
 from coordsvc_client.requests import MUTATION, WINDOW, Done, Request
 from coordsvc_client.route import CONNECT_S, Route
+from coordsvc_client.standing import State
 from coordsvc_client.tcp import Dial
 from coordsvc_client.wire import ops
 
@@ -83,6 +84,11 @@ class Link(Owner):
         """
         fault, refusal = self._route.fault, self.conversation.cluster.refusal
         return f"{fault}; refused before: {refusal}" if refusal and refusal not in fault else fault
+
+    def with_fault(self, text: str) -> str:
+        """Return the text of a timeout, with what keeps this client from the cluster."""
+        is_cut_off = self.conversation.state is not State.CONNECTED and self.fault
+        return f"{text}; {self.fault}" if is_cut_off else text
 
     async def close(self) -> None:
         """Drop the connection and make no other."""

@@ -317,14 +317,8 @@ class SessionClient:
         if code == codes.NO_NODE and op in (ops.CREATE, ops.PUT):
             text = "its parent is not there; parents=True creates it too"
         elif code in _LATE and text is None:
-            text = self._why_late(timeout)
+            text = self.link.with_fault(f"no answer within {self._timeout_ms(timeout) / 1000:g} s")
         return error_for(code, text, path=path)
-
-    def _why_late(self, timeout: Seconds | None) -> str:
-        """Return how long an answer was awaited, and what keeps this client from the cluster."""
-        text = f"no answer within {self._timeout_ms(timeout) / 1000:g} s"
-        is_cut_off = self.state is not State.CONNECTED and self.link.fault
-        return f"{text}; {self.link.fault}" if is_cut_off else text
 
     def _timeout_ms(self, timeout: Seconds | None) -> int:
         return self.timeout_ms if timeout is None else ms_of(timeout)

@@ -232,7 +232,8 @@ class Client:
                     return await events.__aenter__()
             except TimeoutError:
                 await events.aclose()
-                raise Timeout("no server has taken the watch up in time", path=path) from None
+                text = self.aio.link.with_fault("no server has taken the watch up in time")
+                raise Timeout(text, path=path) from None
 
         batches = self._thread.call(start()).batches(EVENTS_AT_ONCE_MAX)
         return self._thread.each_of(batches, self._precedence.due)

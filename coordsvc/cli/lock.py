@@ -55,6 +55,7 @@ def run_guarded(
         Failure: KILLED, it was ended because the claim was lost; LOST, it was so before the start.
 
     """
+    connection.conversation.cluster.warn = None  # it may block, while the lease runs out
     child = GuardedChild(connection, claim, command, environment)
     try:
         code = child.run()

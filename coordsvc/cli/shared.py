@@ -87,18 +87,20 @@ class Shared:
             secure=self.secure,
             credentials=self.credentials,
         )
-        connection.conversation.cluster.warn = tell  # not with a lease to keep: it may block
+        connection.conversation.cluster.warn = tell
         return connection
 
     def writer(self, *, timeout_ms: int = WRITE_SESSION_MS, name: str = "coordctl") -> Connection:
         """Return a connection with a session."""
-        return Connection(
+        connection = Connection(
             self.endpoints,
             timeout_ms=timeout_ms,
             name=name,
             secure=self.secure,
             credentials=self.credentials,
         )
+        connection.conversation.cluster.warn = tell
+        return connection
 
     def say(self, text: str) -> None:
         """Tell a person what was done, unless nobody wants to know."""

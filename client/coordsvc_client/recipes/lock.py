@@ -173,7 +173,8 @@ async def acquire(
     except TimeoutError as error:
         if isinstance(error, CoordError):
             raise
-        raise LockNotAcquired(f"waited {limit} s", path=path, code=codes.TIMED_OUT) from None
+        text = client.link.with_fault(f"waited {limit} s")
+        raise LockNotAcquired(text, path=path, code=codes.TIMED_OUT) from None
 
 
 async def _claim_until_held(

@@ -224,7 +224,7 @@ class Membership:
         except TimeoutError as error:
             if isinstance(error, CoordError):
                 raise
-            raise Timeout(path=path) from None
+            raise Timeout(client.link.with_fault("not joined in time"), path=path) from None
 
     async def _remove_own(self, path: str) -> bool:
         """Delete the node if it is this member's of before; tell whether the name is free."""

@@ -1,4 +1,5 @@
 import os
+import threading
 import time
 
 import click
@@ -59,6 +60,31 @@ def test_a_lock_that_is_taken_gives_its_own_exit_code(ctl, server, tmp_path, fla
     result = ctl("lock", "deploy", *flags, "--", "touch", str(tmp_path / "ran"))
     assert result.exit_code == exit_code
     assert not (tmp_path / "ran").exists()
+
+
+def test_another_cluster_is_told_of_and_not_taken_for_a_lock_that_is_taken(ctl, server):
+    def acquire(_arguments):
+        server.goodbye = [codes.BAD_ARGUMENTS, "another cluster", ""]
+        threading.Timer(0.2, server.drop).start()
+        return codes.OK, [ops.WAITING, 11, 0, 1]
+
+    server.answers[ops.ACQUIRE] = acquire
+    result = ctl("lock", "deploy", "-w", "2", "-E", "0", "--", "true")
+    assert result.exit_code == 5
+    assert result.stderr.startswith("refused: another cluster\n")
+
+
+def test_a_holder_writes_no_warning_which_could_keep_it_from_ending_its_command(
+    ctl, server, monkeypatch
+):
+    warn = []
+    monkeypatch.setattr(
+        guard.GuardedChild,
+        "run",
+        lambda child: warn.append(child._connection.conversation.cluster.warn) or 0,
+    )
+    assert ctl("lock", "deploy", "--", "true").exit_code == 0
+    assert warn == [None]
 
 
 def test_a_claim_that_is_refused_for_another_reason_says_so(ctl, server):

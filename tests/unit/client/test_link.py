@@ -6,6 +6,7 @@ import pytest
 
 from coordsvc_client import (
     Closed,
+    LockNotAcquired,
     State,
     Timeout,
 )
@@ -61,6 +62,21 @@ async def test_a_dead_address_does_not_hide_that_another_cluster_was_met():
     cluster.down.update(cluster.nodes)
     with pytest.raises(Timeout, match=r"2181: n\d; refused before: not now"):
         await c.get("/")
+    await c.close()
+
+
+@virtual
+async def test_a_lock_and_a_member_that_time_out_say_what_keeps_them_from_the_cluster():
+    cluster = FakeCluster()
+    c = await cluster.connect()
+    cluster.refuse_hello = codes.BAD_ARGUMENTS
+    cluster.drop()
+    with pytest.raises(LockNotAcquired, match=r"waited 2\.0 s; .*not now"):
+        async with c.lock("/l", wait=2):
+            pass
+    with pytest.raises(Timeout, match=r"not joined in time; .*not now"):
+        async with c.join("/group"):
+            pass
     await c.close()
 
 

@@ -74,6 +74,14 @@ def test_a_watch_that_no_server_takes_up_is_given_up_like_any_call(server):
         c.watch("/a")
 
 
+def test_and_says_what_keeps_it_from_the_cluster(server):
+    with sync.connect(server.endpoint, timeout=1) as c:
+        server.goodbye = [codes.BAD_ARGUMENTS, "another cluster", ""]
+        server.drop()
+        with pytest.raises(Timeout, match=r"in time; .*another cluster"):
+            c.watch("/a")
+
+
 def test_a_watch_is_an_iterator_that_blocks(server):
     server.answers[ops.WATCH] = (codes.OK, 7)
     server.events = [[ops.EVENT, None, ops.CHANGED, "/a", 9, STAT, b"new"]]
