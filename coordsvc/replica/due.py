@@ -16,14 +16,16 @@ from coordsvc.replica.proposing import Proposals
 from coordsvc.state.machine import StateMachine
 
 LATE_MS: Final = 1_000
-"""What has been due for so long is not left to housekeeping, which gets through 20,000 a second:
+"""What has been due for so long is not left to housekeeping, which takes 20,000 a second at most:
 clients can make more. Smaller bursts are, for a tick holds up the writes behind it."""
 
 
 class DueWork:
     """The leader's timers of the state machine."""
 
-    __slots__ = ("_asked", "_chance", "_liveness", "_log", "_proposals", "_raft", "is_late")
+    __slots__ = (
+        "_added", "_asked", "_chance", "_liveness", "_log", "_proposals", "_raft", "is_late",
+    )  # fmt: skip
 
     def __init__(
         self,
@@ -41,6 +43,8 @@ class DueWork:
         self._log = log
         self._asked: Index = 0
         """The state shows what came of the last asking at this revision, or later."""
+        self._added = 0
+        """How many deadlines of nodes the state had been given by the last asking."""
         self.is_late = False
         """Whether to `go_on` after each apply."""
 
@@ -51,7 +55,7 @@ class DueWork:
         for delays in entries that are not applied yet; a state before version 11 passes over it.
         """
         self._liveness.lead(_timeouts_in(machine), now)
-        self._asked = 0
+        self._asked, self.is_late = 0, False
         if unproven_ms:
             self._propose(ops.PROLONG_DELAYS, unproven_ms)
         else:
@@ -60,6 +64,7 @@ class DueWork:
     def go_on_with(self, machine: StateMachine, now: Millis) -> None:
         """Go on leading with another state in place of ours, which may know later sessions."""
         self._liveness.learn(_timeouts_in(machine), now)
+        self.is_late = False  # what that one counts as added is no news
 
     def propose(self, machine: StateMachine, now: Millis, wall_ms: Millis) -> None:
         """Propose what is due, once."""
@@ -80,11 +85,15 @@ class DueWork:
             self._asked = self._raft.last_index + 1
             self._propose(ops.BEGIN_DELAYS, machine.revision)
         due_ms = machine.next_due_ms(time_ms)
+        is_overdue = due_ms is not None and due_ms <= time_ms - LATE_MS
+        was_late, self.is_late = self.is_late, is_overdue or pending > limits.DUE_PER_TICK_MAX
+        before = self._added
+        self._added = machine.expiry.ttls.added + machine.expiry.containers.added
         if due_ms is not None:
             self._asked = self._raft.last_index + 1
-            self._propose(ops.TICK)
-        is_overdue = due_ms is not None and due_ms <= time_ms - LATE_MS
-        self.is_late = is_overdue or pending > limits.DUE_PER_TICK_MAX
+            to_make_up = self._added - before if was_late and is_overdue else 0
+            for _ in range(1 + to_make_up // limits.DUE_PER_TICK_MAX):  # a batch may add thousands
+                self._propose(ops.TICK)
         return self._asked > machine.revision
 
     def tell_time(self) -> None:

@@ -38,11 +38,13 @@ class Deadlines:
     anew at each release: nearly all of that is forgotten before anybody asks.
     """
 
-    __slots__ = ("_queued", "due_at", "heap")
+    __slots__ = ("_queued", "added", "due_at", "heap")
 
     def __init__(self) -> None:
         self.due_at: dict[str, Millis] = {}
         self.heap: list[str] = []
+        self.added = 0
+        """How many entries the heap has ever been given. Not of the state."""
         self._queued: dict[str, Millis] = {}
         """The time in the heap, by path; an entry with another one is stale."""
 
@@ -53,6 +55,7 @@ class Deadlines:
         if queued_ms is None or queued_ms > due_ms:
             self._queued[path] = due_ms
             heappush(self.heap, _entry(due_ms, path))
+            self.added += 1
             if len(self.heap) > 2 * len(self.due_at) + _SLACK:
                 self.due_at = self.due_at.copy()  # without the places of all that have gone
                 self._queued = self.due_at.copy()

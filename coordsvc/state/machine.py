@@ -191,9 +191,7 @@ class StateMachine:
 
     def next_due_ms(self, until_ms: Millis = EVER) -> Millis | None:
         """Return the cluster time at which a TICK has something to do; None: not by `until_ms`."""
-        if self.sessions.ending:
-            return self.time_ms
-        first: Millis | None = None
+        first = self.time_ms if self.sessions.ending else None
         for deadlines in (self.expiry.ttls, self.expiry.containers, self.locks.delays):
             due_ms = deadlines.next_due_ms(until_ms) if deadlines.heap else None
             if due_ms is not None and (first is None or due_ms < first):

@@ -61,6 +61,42 @@ def test_a_tick_is_asked_for_when_something_is_due_and_not_again_before_it_is_ap
     assert len(proposals.queued) == 1
 
 
+@pytest.mark.parametrize(("late_ms", "ticks"), [(LATE_MS - 1, 1), (LATE_MS, 4)])
+def test_when_late_as_many_ticks_are_asked_for_as_take_what_was_added_since(late_ms, ticks):
+    proposals, machine = Proposals(), StateMachine()
+    due = DueWork(Raft(), Liveness(), proposals, chance=random.Random(1), log=SilentLogger())
+    machine.revision = Raft.last_index + 1
+
+    def add(deadlines, name):
+        for number in range(3 * limits.DUE_PER_TICK_MAX // 2):
+            deadlines.set(f"/{name}{number}", 0)
+
+    def asked():
+        proposals.queued.clear()
+        due.propose(machine, 0, late_ms)
+        return len(proposals.queued)
+
+    add(machine.expiry.ttls, "before")
+    assert asked() == 1, "a burst is taken tick by tick"
+    add(machine.expiry.ttls, "t")
+    add(machine.expiry.containers, "c")
+    assert [asked(), asked()] == [ticks, 1]
+    add(machine.expiry.ttls, "in a snapshot")
+    due.go_on_with(machine, 0)
+    assert asked() == 1
+    add(machine.expiry.ttls, "as a follower")
+    due.lead(machine, 0, 0)
+    assert asked() == 1
+
+
+def test_a_session_that_is_ending_hides_nothing_that_is_late():
+    machine = StateMachine()
+    machine.time_ms = 5_000
+    machine.sessions.ending[7] = None
+    machine.expiry.ttls.set("/t", 1_000)
+    assert machine.next_due_ms(5_000) == 1_000
+
+
 def test_delays_are_to_begin_up_to_what_is_applied_not_to_the_end_of_the_log():
     proposals, machine = Proposals(), StateMachine()
     due = DueWork(Raft(), Liveness(), proposals, chance=random.Random(1), log=SilentLogger())
