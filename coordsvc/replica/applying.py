@@ -24,10 +24,11 @@ PUT_OFF_MAX: Final = 4_096
 """Entries that gather where nobody looks; whoever comes waits for them. Housekeeping is nearly
 always sooner, and at another time on each follower, so that not all of them are busy."""
 CHANGES_PER_TURN_MAX: Final = 1_000
-"""Nodes and locks changed by entries that change several, or looked at by those that then fail:
-whoever has more to do goes on in the next turn.
+"""Nodes changed by entries that change several, and other `Tree.effort`: whoever has more to do
+goes on in the next turn.
 
-The sessions of one machine end together, and each may have thousands of ephemerals or claims.
+The sessions of one machine end together, and each may have thousands of ephemerals or claims,
+or be watched by thousands.
 """
 
 

@@ -19,6 +19,8 @@ from coordsvc.watch.paths import Watches
 
 _FEW: Final = 16
 """So many changes are told of without counting who hears of them."""
+TOLD_PER_CHANGE: Final = 20
+"""To tell so many watchers counts as one change of the few that fit a turn (`applying`)."""
 
 
 class Member(Protocol):
@@ -55,8 +57,11 @@ class Telling:
             if len(applied.events) > _FEW:
                 self._tell_of_many(applied)
             else:
-                for client, watch_id, event in self._watches.match(applied.events):
+                told = self._watches.match(applied.events)
+                for client, watch_id, event in told:
                     client.notify(watch_id, event)
+                if len(told) >= TOLD_PER_CHANGE:
+                    self._member.machine.tree.effort += len(told) // TOLD_PER_CHANGE
         if applied.lock_changes:
             self._tell_of_locks(applied)
         asker = None
@@ -108,6 +113,7 @@ class Telling:
                 if count > 1:
                     self._watches.remove(client, watch_id)
                     client.watch_lost(watch_id, codes.COMPACTED, applied.revision)
+        self._member.machine.tree.effort += (limits.TOLD_PER_ENTRY_MAX - room) // TOLD_PER_CHANGE
 
     def _on_opened(
         self, session: SessionId, password: bytes, asker: Client | None, now: Millis

@@ -41,7 +41,8 @@ class Tree:
         self.version = versions.OLDEST
         """Of the state machine: what the operations do."""
         self.effort = 0
-        """Nodes walked or put back, and locks changed: what no event tells. Not of the state."""
+        """Work for an entry that its events do not show, as so many changes: nodes walked or put
+        back, locks changed, clients told. It ends a turn, and is not of the state."""
         self._journal: list[_Change] | None = None
         """What `undo` needs; None outside transactions."""
 

@@ -7,7 +7,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.codec import internal_command
 from coordsvc.replica.desk import Desk
 from coordsvc.replica.liveness import Liveness
-from coordsvc.replica.telling import Telling
+from coordsvc.replica.telling import TOLD_PER_CHANGE, Telling
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
@@ -93,6 +93,16 @@ def test_many_changes_are_told_one_by_one_where_few_watch(telling, watches):
     events = [Event(ops.CHANGED, f"/a/{number}", 9, STAT, b"") for number in range(100)]
     telling.tell(Applied(7, 1, codes.OK, 9, None, events), 0)
     assert caller.told == [("notify", 5, event) for event in events]
+
+
+@pytest.mark.parametrize("changes", [1, 100])
+def test_to_tell_many_is_an_effort_that_ends_a_turn(telling, member, watches, changes):
+    """128 writes that 10,000 watch kept a leader silent for longer than an election takes."""
+    for _ in range(3 * TOLD_PER_CHANGE):
+        watches.add(Caller(), 5, "/a", ops.WATCH_SUBTREE)
+    events = [Event(ops.CHANGED, f"/a/{number}", 9, STAT, b"") for number in range(changes)]
+    telling.tell(Applied(7, 1, codes.OK, 9, None, events), 0)
+    assert member.machine.tree.effort == 3 * changes
 
 
 def test_a_large_deletion_is_not_told_without_end(telling, watches):
