@@ -12,6 +12,7 @@ from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, NodeId, Serial, SessionId, Term
 from coordsvc.base.packing import pack
 from coordsvc.base.values import Value
+from coordsvc.protocols.native.events import size_of
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.protocols.talk import Talk
 from coordsvc.replica.ports import Client
@@ -104,7 +105,7 @@ class Connection(Client, Talk):
             self._cut_watches()
             return
         message = self._hall.events.encode(watch_id, event)
-        self.unsent_bytes += len(message if type(message) is bytes else event.data or b"")
+        self.unsent_bytes += len(message) if type(message) is bytes else size_of(event)
         self._tell(message)
 
     def watch_lost(self, watch_id: int, code: int, revision: Index) -> None:

@@ -13,8 +13,13 @@ from coordsvc_client.wire.framing import frame_of_packed
 
 NUMBERS_MAX: Final = 1_000
 """Of watches whose message about one event is remembered."""
-LARGE_BYTES: Final = 4 * limits.KIB
-"""Beyond it an event's data is packed for one number only, and for others when it leaves."""
+LARGE_BYTES: Final = 512
+"""An event with more path and data is packed for one number only, for others when it leaves."""
+
+
+def size_of(event: Event) -> int:
+    """Return roughly the bytes of an event's message, if it is long."""
+    return len(event.path) + len(event.data or b"")
 
 
 class EventEncoder:
@@ -47,7 +52,7 @@ class EventEncoder:
         if message is None:
             about: list[Value] = [event.path, event.revision, event.stat, event.data]
             fields = [ops.EVENT, watch_id, event.kind, *about]
-            if known and event.data is not None and len(event.data) > LARGE_BYTES:
+            if known and size_of(event) > LARGE_BYTES:
                 return fields
             message = pack(fields)
             if len(known) < NUMBERS_MAX:

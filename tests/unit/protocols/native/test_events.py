@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from unittest.mock import patch
 
+import pytest
+
 from coordsvc.protocols.native import events as module
 from coordsvc.protocols.native.events import LARGE_BYTES, NUMBERS_MAX, EventEncoder
 from coordsvc.state.events import Event
@@ -65,3 +67,10 @@ def test_large_data_is_packed_for_one_number_and_shared_by_the_others_until_it_l
     assert type(other) is list
     assert other[-1] is large.data
     assert decode(pack(other)) == [ops.EVENT, 2, *decode(bytes(first))[2:]]
+
+
+@pytest.mark.parametrize(("path", "data"), [("/a", bytes(1_000)), ("/" + "a" * 1_000, None)])
+def test_so_is_a_kilobyte_of_data_or_of_path(path: str, data: bytes | None) -> None:
+    """Copies of 128 values of 4,000 bytes for 2,000 watchers took 1.5 GB."""
+    event, encoder = Event(ops.CHANGED, path, 7, EVENT.stat, data), EventEncoder()
+    assert [type(encoder.encode(number, event)) for number in (1, 2)] == [bytes, list]
