@@ -299,6 +299,7 @@ class ZooKeeperConversation(Connection):
                 xid, op = HEADER.unpack_from(head)
                 answer = self._answers.answer(xid, op, head, self.who, self)
                 line.forced_bytes += len(answer) if line.writes else 0
+                self._replica.machine.tree.effort += 1  # thousands may wait behind each write
                 self._send(answer)
             elif type(head) is tuple:
                 self._fail(*head)
@@ -306,8 +307,9 @@ class ZooKeeperConversation(Connection):
                 assert type(head) is Later
                 line.laters -= 1
                 self._send(head.frame(self._hall))
-        if self._held:
+        if held := len(self._held):
             self._take_held()
+            self._replica.machine.tree.effort += held - len(self._held)
 
     def _begin_sync(self, xid: int, frame: bytes) -> None:
         """Have the replica confirm that it is up to date; reads behind it wait in line."""

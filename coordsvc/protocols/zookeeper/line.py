@@ -23,6 +23,8 @@ AHEAD_BYTES_MAX: Final = 8 * limits.MIB
 """Of requests in line; what comes behind is not looked at before."""
 OWED_BYTES_MAX: Final = 1 * limits.MIB
 """Of answers to reads, by estimate, behind which a write is begun."""
+CHILDREN_SUMMED_MAX: Final = 2_000
+"""A longer listing is taken to be too long for that: to sum it up costs more than to answer it."""
 
 ALONE: Final = SURVEYS | PLAIN_READS | SET_WATCHES | {numbers.AUTH, numbers.SASL}
 """Begun when nothing is in line any more."""
@@ -102,7 +104,8 @@ class Line:
         if op == numbers.GET_DATA:
             self.owed_bytes += len(node.data or b"")
         elif node.children:
-            self.owed_bytes += sum(map(len, node.children))
+            is_long = len(node.children) > CHILDREN_SUMMED_MAX
+            self.owed_bytes += OWED_BYTES_MAX if is_long else sum(map(len, node.children))
 
     def abandon(self) -> int:
         """Drop all that waits; return the weight of the writes among it."""

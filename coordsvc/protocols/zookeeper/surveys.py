@@ -25,6 +25,8 @@ from coordsvc.state.znode import Znode
 NODES_PER_TURN: Final = 10_000
 """About two milliseconds."""
 _NODES_PER_STEP: Final = 1_000
+UNDER_WAY_MAX: Final = 32
+"""So many take turns, and the others wait unbegun: each holds a list of what it has to visit."""
 SURVEYS: Final = frozenset({numbers.GET_ALL_CHILDREN_NUMBER, numbers.GET_EPHEMERALS})
 
 
@@ -65,7 +67,7 @@ def go_on(surveys: deque[Iterator[int]]) -> None:
         seen = next(survey, 0)
         if seen:
             room -= seen
-            surveys.append(survey)
+            surveys.insert(UNDER_WAY_MAX - 1, survey)
 
 
 def _carry_out(steps: Iterator[int | bytes], asker: Asker, later: Later) -> Iterator[int]:

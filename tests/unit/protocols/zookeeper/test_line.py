@@ -6,7 +6,14 @@ from hypothesis import strategies as st
 
 from coordsvc.base import limits
 from coordsvc.protocols.zookeeper import numbers, records
-from coordsvc.protocols.zookeeper.line import AHEAD_BYTES_MAX, OWED_BYTES_MAX
+from coordsvc.protocols.zookeeper.line import (
+    AHEAD_BYTES_MAX,
+    CHILDREN_SUMMED_MAX,
+    OWED_BYTES_MAX,
+    Line,
+)
+from coordsvc.replica import applying
+from coordsvc.state.znode import Znode
 from tests.unit.protocols.zookeeper.conftest import OPEN_ACL
 
 LARGE = 500_000
@@ -170,3 +177,39 @@ def test_who_is_not_listened_to_lives_by_taking_answers(house, guest, takes_answ
         guest.hear()
     assert (guest.session in house.machine.sessions.by_id) is takes_answers
     assert not guest.talk.is_silent(house.now)
+
+
+@pytest.mark.parametrize("are_held", [False, True])
+def test_reads_that_are_answered_behind_a_write_end_its_turn(house, guest, monkeypatch, are_held):
+    """128 writes with 2,000 reads behind each kept a node for over a second."""
+    monkeypatch.setattr(applying, "CHANGES_PER_TURN_MAX", 10)
+    if are_held:
+        monkeypatch.setattr(limits, "REQUESTS_IN_FLIGHT_MAX", 1)
+    guest.create("/a")
+    turns, original = [], applying.Applying.apply
+
+    def apply(self, machine, commit, now):
+        before = machine.revision
+        original(self, machine, commit, now)
+        turns.append(machine.revision - before)
+
+    guests = [house.guest() for _ in range(3)]
+    for each in guests:
+        write(each, "/a")
+        reads(each, 11)
+    monkeypatch.setattr(applying.Applying, "apply", apply)
+    assert [len(turns_of(each)[0]) for each in guests] == [12] * 3
+    assert turns == [1, 1, 1]
+
+
+def test_very_many_children_are_not_summed_up_and_a_write_behind_them_waits():
+    class Children(dict):
+        def __iter__(self):
+            pytest.fail("they were walked")
+
+    parent, line = Znode(b"", 1, 1), Line()
+    parent.children = Children.fromkeys(f"/a/{number}" for number in range(CHILDREN_SUMMED_MAX + 1))
+    line.writes = 1
+    frame = bytes(8) + records.pack_path_watch("/a", False)
+    line.add_read(numbers.GET_CHILDREN, frame, {"/a": parent})
+    assert not line.takes_writes

@@ -65,6 +65,15 @@ def test_several_take_turns(house, guest, crowd):
     assert not guest.talk.data_to_send()
 
 
+def test_but_only_a_few_at_a_time_for_each_holds_a_copy_of_the_children(house, crowd, monkeypatch):
+    monkeypatch.setattr(surveys, "UNDER_WAY_MAX", 2)
+    guests = [house.guest() for _ in range(6)]
+    for each in guests:
+        count(each)
+    turns = [turns_until_answered(house, each)[0] for each in guests]
+    assert turns[0] <= 2 * CHILDREN // surveys.NODES_PER_TURN + 1, "the first waits for one only"
+
+
 def test_what_goes_meanwhile_does_no_harm(house, guest, crowd):
     count(guest)
     surveys.go_on(house.hall.surveys)
