@@ -46,7 +46,8 @@ class SessionClient:
         """The event loop that this client belongs to."""
         self._listeners: list[StateListener] = []
         self._streams: weakref.WeakSet[WatchStream] = weakref.WeakSet()
-        self._state_queues: set[asyncio.Queue[State | None]] = set()
+        self._state_queues: dict[asyncio.Queue[State | None], None] = {}
+        """Not among the listeners: thousands come and go at once, and a list is searched."""
         self._closed = self._aborted = False
         self._closing: asyncio.Task[None] | None = None
         self._ending: Answer | None = None
@@ -109,17 +110,17 @@ class SessionClient:
         """Yield the present state and each one that follows, until the client is closed."""
         queue: asyncio.Queue[State | None] = asyncio.Queue()
         queue.put_nowait(self.state)
-        self.on_state(queue.put_nowait)
-        self._state_queues.add(queue)
+        self._state_queues[queue] = None
         try:
             while not self._closed and (state := await queue.get()) is not None:
                 yield state
         finally:
-            self._state_queues.discard(queue)
-            self.forget_state(queue.put_nowait)
+            del self._state_queues[queue]
 
     def state_changed(self, state: State) -> None:
         """Pass a new state on to the listeners."""
+        for queue in self._state_queues:
+            queue.put_nowait(state)
         for listener in list(self._listeners):
             call(listener, state)
 

@@ -81,6 +81,25 @@ async def test_a_lock_and_a_member_that_time_out_say_what_keeps_them_from_the_cl
 
 
 @virtual
+async def test_to_wait_until_ready_looks_at_no_listener():
+    """Each of 10,000 members has one, and waits so when it comes back: that took seconds."""
+
+    class Listener:
+        __hash__ = None
+
+        def __call__(self, _state):
+            pass
+
+        def __eq__(self, _other):
+            pytest.fail("it was looked at")
+
+    c = await FakeCluster().connect()
+    c.on_state(Listener())
+    await c.ready()
+    await c.close()
+
+
+@virtual
 async def test_a_server_that_falls_silent_is_left_for_another_before_the_lease_ends():
     cluster = FakeCluster(("n1", "n2"))
     c = await cluster.connect(timeout_ms=9_000)
