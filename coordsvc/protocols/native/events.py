@@ -14,7 +14,9 @@ from coordsvc_client.wire.framing import frame_of_packed
 NUMBERS_MAX: Final = 1_000
 """Of watches whose message about one event is remembered."""
 LARGE_BYTES: Final = 512
-"""An event with more path and data is packed for one number only, for others when it leaves."""
+"""An event with more path and data is packed for a few numbers only, for others when it leaves."""
+COPIES_BYTES: Final = 16 * limits.KIB
+"""What those few take: no more are made beyond it."""
 
 
 def size_of(event: Event) -> int:
@@ -52,7 +54,8 @@ class EventEncoder:
         if message is None:
             about: list[Value] = [event.path, event.revision, event.stat, event.data]
             fields = [ops.EVENT, watch_id, event.kind, *about]
-            if known and size_of(event) > LARGE_BYTES:
+            size = size_of(event) if known else 0
+            if size > LARGE_BYTES and size * len(known) > COPIES_BYTES:
                 return fields
             message = pack(fields)
             if len(known) < NUMBERS_MAX:

@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from coordsvc.protocols.native import events as module
-from coordsvc.protocols.native.events import LARGE_BYTES, NUMBERS_MAX, EventEncoder
+from coordsvc.protocols.native.events import COPIES_BYTES, NUMBERS_MAX, EventEncoder
 from coordsvc.state.events import Event
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import ops
@@ -59,7 +59,7 @@ def test_a_frame_holds_the_message_it_is_asked_for() -> None:
 
 
 def test_large_data_is_packed_for_one_number_and_shared_by_the_others_until_it_leaves() -> None:
-    large = Event(ops.CHANGED, "/a", 7, EVENT.stat, bytes(LARGE_BYTES + 1))
+    large = Event(ops.CHANGED, "/a", 7, EVENT.stat, bytes(COPIES_BYTES + 1))
     encoder = EventEncoder()
     first = encoder.encode(1, large)
     assert encoder.encode(1, large) is first
@@ -70,7 +70,7 @@ def test_large_data_is_packed_for_one_number_and_shared_by_the_others_until_it_l
 
 
 @pytest.mark.parametrize(("path", "data"), [("/a", bytes(1_000)), ("/" + "a" * 1_000, None)])
-def test_so_is_a_kilobyte_of_data_or_of_path(path: str, data: bytes | None) -> None:
+def test_a_kilobyte_is_packed_for_a_few_numbers(path: str, data: bytes | None) -> None:
     """Copies of 128 values of 4,000 bytes for 2,000 watchers took 1.5 GB."""
     event, encoder = Event(ops.CHANGED, path, 7, EVENT.stat, data), EventEncoder()
-    assert [type(encoder.encode(number, event)) for number in (1, 2)] == [bytes, list]
+    assert [type(encoder.encode(n, event)) for n in range(20)] == [bytes] * 17 + [list] * 3
