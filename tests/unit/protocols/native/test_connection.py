@@ -6,6 +6,7 @@ from coordsvc.base import limits
 from coordsvc.protocols.native.conversation import TAKING_MS
 from coordsvc.protocols.native.reads import Attach
 from coordsvc.replica.reads import GREETINGS_PER_TURN_MAX
+from coordsvc.state.events import Event
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import PROGRESS_BYTES, encode_frame
 from tests.unit.protocols.native.conftest import SERVERS
@@ -119,3 +120,11 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house, g
     for password, due in ((b"a guess!", []), (b"password", [session])):
         house.guest().send([ops.HELLO, ops.MAGIC, [1], session, password, 2_000, 0, "me", b""])
         assert touched == due
+
+
+def test_an_event_that_is_not_packed_yet_counts_towards_the_outbox_with_path_and_data(guest):
+    event = Event(ops.CHANGED, "/" + "a" * 999, 7, (0,) * 13, bytes(20_000))
+    guest.talk.notify(1, event)
+    before = guest.talk.unsent_bytes
+    guest.talk.notify(2, event)
+    assert guest.talk.unsent_bytes - before == 21_000
