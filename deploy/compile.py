@@ -77,6 +77,7 @@ LEFT: Final = frozenset(
     {
         "__init__.py",  # of every package: compiled ones cannot import their modules in a circle
         "coordsvc/state/acl.py",  # weak references: a compiled class has none
+        "coordsvc/state/plain.py",  # only shapes, whose annotations msgspec reads
     }
 )
 GENERATOR: Final = ("tests/bench/bare.py", "tests/bench/flows.py", "tests/bench/tally.py")

@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import image, transactions, versions
+from coordsvc.state import image, plain, transactions, versions
 from coordsvc.state.acl import WRITE
 from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.commands import (
@@ -32,7 +32,7 @@ from coordsvc.state.expiry import EVER, Expiry
 from coordsvc.state.foreign import ForeignRunner, sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import LockTable
-from coordsvc.state.parsing import EntryParts, parse, read_entry
+from coordsvc.state.parsing import parse, read_entry
 from coordsvc.state.quick import ShortWays
 from coordsvc.state.replies import NOTHING
 from coordsvc.state.results import Applied
@@ -45,6 +45,7 @@ from coordsvc.state.znode import STAT_KIND, STAT_OWNER
 _Handler: TypeAlias = Callable[["StateMachine", Turn, Command], Outcome]
 """Not bound, nor are those of the parts: a state that referred to itself would stay in memory when
 a snapshot has taken its place."""
+_read_plain: Final = plain.read_entry  # compiled code would look it up for each entry
 
 
 def _nothing(version: int, revision: Index, time_ms: Millis, digest: int) -> image.Parts:
@@ -123,27 +124,26 @@ class StateMachine:
         if stamp_ms > self.time_ms:  # noqa: PLR1730  # a call of max takes 600 instructions
             self.time_ms = stamp_ms
         try:
-            entry = read_entry(data)
-        except MalformedCommand as fault:
-            return self._finish(Applied(0, 0, fault.code, index, fault.text))
-        session_id, serial, floor, request = entry
-        op = request[0]
-        short_way = self._short_ways.by_op.get(op) if type(op) is int else None
+            session_id, request = _read_plain(data)
+        except plain.NOT_PLAIN:
+            return self._apply_generally(data)
         session = self.sessions.by_id.get(session_id)
-        if short_way is None or session is None or self.tree.sweep is not None:
-            return self._apply_generally(entry)
+        if session is None or self.tree.sweep is not None:
+            return self._apply_generally(data)
+        serial, floor = request.serial, request.floor
         replies = session.replies
         kept = replies.kept
-        if serial <= replies.last_serial or kept is NOTHING:
-            return self._apply_generally(entry)
+        if serial <= replies.last_serial or floor > serial or kept is NOTHING:
+            return self._apply_generally(data)
         replaces = len(kept) == 1 and replies.last_serial < floor  # it asks one at a time
         while not replaces and kept and kept[0][0] < floor:
             kept.pop(0)
         if len(kept) >= limits.REPLIES_PER_SESSION_MAX:
-            return self._apply_generally(entry)
-        applied = short_way(self._short_ways, session, serial, request, index, self.time_ms)
+            return self._apply_generally(data)
+        ways = self._short_ways
+        applied = ways.by_kind[type(request)](ways, session, serial, request, index, self.time_ms)
         if applied is None:
-            return self._apply_generally(entry)
+            return self._apply_generally(data)
         replies.last_serial = serial
         if replaces:  # to empty a list frees its memory, and to fill it asks for that again
             kept[0] = (serial, codes.OK, index, applied.value)
@@ -151,9 +151,12 @@ class StateMachine:
             kept.append((serial, codes.OK, index, applied.value))
         return applied
 
-    def _apply_generally(self, entry: EntryParts) -> Applied:
-        session_id, serial, floor, request = entry
+    def _apply_generally(self, data: bytes) -> Applied:
         index = self.revision
+        try:
+            session_id, serial, floor, request = read_entry(data)
+        except MalformedCommand as fault:
+            return self._finish(Applied(0, 0, fault.code, index, fault.text))
         if session_id == 0:
             turn = Turn(index, self.time_ms, 0)
             code, value = self._perform(turn, request)

@@ -87,15 +87,8 @@ def read_entry(data: bytes) -> EntryParts:
         raise MalformedCommand(codes.MALFORMED, "a session is a number")
     if type(request) is not list or len(request) < 3:
         raise MalformedCommand(codes.MALFORMED, _SHAPE)
-    serial, floor = request[1], request[2]
-    if (
-        type(serial) is int
-        and type(floor) is int
-        and 0 <= floor <= serial
-        and not serial >> NUMBER_BITS
-    ):
-        return session, serial, floor, request
-    return session, *parse_serials(request), request  # which says what is wrong
+    serial, floor = parse_serials(request)
+    return session, serial, floor, request
 
 
 def _no_maps(_pairs: object) -> object:
@@ -228,16 +221,6 @@ def _transaction_with(arguments: list[object], condition_parsers: _StepParsers) 
         _steps(then, _BRANCH_PARSERS),
         _steps(otherwise, _BRANCH_PARSERS),
     )
-
-
-def parse_conditions(value: object) -> list[Step]:
-    """Return the conditions of a transaction, of the newest version.
-
-    Raises:
-        MalformedCommand: unknown operation, wrong shape, or an argument out of its bounds.
-
-    """
-    return _steps(value, _CONDITION_PARSERS)
 
 
 def parse_step(value: object) -> Step:

@@ -1,188 +1,231 @@
-"""Which requests are plain: of the commonest kinds and well formed, told in one look each.
+"""Plain requests: the commonest kinds, well formed, decoded and checked in one call.
 
-What is not plain is not wrong: it is parsed (`commands.parse`), which says the same of a plain
-request, for three to four times the instructions. Each reader is given a request of its operation
-whose serial and floor are sound; it returns what has to be known of a plain one, or None.
+What is not plain is not wrong: it is parsed (`parsing.py`), which says the same of a plain request
+for several times the instructions. So a shape here may take less than the parser, and never more;
+only the parser refuses. `test_plain.py` holds the two against each other (decision 8).
+
+Each class is an array `[op, *arguments]` of `vocabulary.ops`, as it stands in a transaction or an
+AS. Every array has a bound, so that nothing is made of what a few bytes announce.
+Never compiled: msgspec reads the annotations.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from functools import reduce
+from operator import or_
+from types import GenericAlias
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final, Literal, TypeAlias, get_args
+
+from msgspec import DecodeError, Meta, Struct, defstruct
+from msgspec.msgpack import Decoder
 
 from coordsvc.base import limits
-from coordsvc.base.ids import Serial
+from coordsvc.base.ids import Index, Serial, SessionId
 from coordsvc.base.vocabulary import ops
-from coordsvc.state.arguments import NUMBER_BITS, MalformedCommand
-from coordsvc.state.commands import Step
-from coordsvc.state.parsing import parse_conditions, parse_step
+from coordsvc.state.acl import IDENTITIES_MAX, Who
+from coordsvc.state.arguments import NUMBER_MAX
+from coordsvc.state.tree import ANY_VERSION
 
-ANY_VERSION: Final = -1
+NOT_PLAIN: Final = (DecodeError, UnicodeDecodeError)
+"""What a reader raises of all other bytes."""
 NOTE_LENGTH_MAX: Final = limits.NOTE_BYTES_MAX // 4
 """Characters that certainly are no more bytes than a note may have."""
+STEPS_MAX: Final = 16
+"""Of the conditions of a plain transaction, and of each branch."""
 
-SentGuards: TypeAlias = list[object]
-"""As they came: none, or one that `read_guard` takes."""
-Create: TypeAlias = tuple[str, bytes, int, bool, SentGuards]
-"""Path, data, kind, whether sequential, guards."""
-Write: TypeAlias = tuple[str, bytes, int, SentGuards]
-"""Path, data, version, guards."""
-Delete: TypeAlias = tuple[str, int, SentGuards]
-"""Path, version, guards."""
-Acquire: TypeAlias = tuple[str, bool, int, str]
-"""Path, whether shared, delay_ms, note."""
-Release: TypeAlias = tuple[str, int]
-"""Path, claim."""
-CheckedWrite: TypeAlias = tuple[list[Step], list[Step], list[object]]
-"""The conditions, the checks in the branch, and its write as a request, still to be read."""
-
-_CHECKS: Final = frozenset({ops.CHECK_VERSION, ops.CHECK_TOKEN})
-_WRITES: Final = frozenset({ops.CREATE, ops.PUT, ops.SET, ops.DELETE})
+Number: TypeAlias = Annotated[int, Meta(ge=0, le=NUMBER_MAX)]
+Positive: TypeAlias = Annotated[int, Meta(ge=1, le=NUMBER_MAX)]
+Version: TypeAlias = Annotated[int, Meta(ge=ANY_VERSION, le=NUMBER_MAX)]
+Data: TypeAlias = Annotated[bytes, Meta(max_length=limits.DATA_BYTES_MAX)]
+Guards: TypeAlias = Annotated[tuple[tuple[str, Number], ...], Meta(max_length=1)]
 
 
-def read_guard(guards: SentGuards) -> tuple[str, int] | None:
-    """Read the path and the token of guards that are just one."""
-    guard = guards[0]
-    if len(guards) != 1 or type(guard) is not list or len(guard) != 2:
-        return None
-    path, token = guard
-    if type(path) is str and type(token) is int and not token >> NUMBER_BITS:
-        return path, token
-    return None
+class Operation(Struct, array_like=True, forbid_unknown_fields=True, gc=False):
+    """Any of them. Its arguments are `kw_only`, which lets a `Request` put two in front."""
 
 
-def read_create(request: list[object]) -> Create | None:
-    """Read a CREATE of a lasting or ephemeral node."""
-    if len(request) != 10:
-        return None
-    _, _, _, path, data, kind, sequential, parents, ttl_ms, guards = request
-    if (
-        type(path) is str
-        and type(data) is bytes
-        and len(data) <= limits.DATA_BYTES_MAX
-        and type(kind) is int
-        and ops.PERSISTENT <= kind <= ops.EPHEMERAL
-        and type(sequential) is bool
-        and type(parents) is bool
-        and type(ttl_ms) is int
-        and ttl_ms == 0
-        and type(guards) is list
-        and (not guards or read_guard(guards) is not None)
-    ):
-        return path, data, kind, sequential, guards
-    return None
+class Create(Operation, tag=ops.CREATE, kw_only=True):
+    """Of a lasting or ephemeral node."""
+
+    path: str
+    data: Data
+    kind: Annotated[int, Meta(ge=ops.PERSISTENT, le=ops.EPHEMERAL)]
+    sequential: bool
+    parents: bool
+    ttl_ms: Literal[0]
+    guards: Guards
 
 
-def read_write(request: list[object]) -> Write | None:
-    """Read a PUT or SET of bytes."""
-    if len(request) != 7:
-        return None
-    op, _, _, path, data, version, guards = request
-    if op == ops.PUT:  # it has a flag in that place
-        version = ANY_VERSION if type(version) is bool else None
-    if (
-        type(path) is str
-        and type(data) is bytes
-        and len(data) <= limits.DATA_BYTES_MAX
-        and type(version) is int
-        and (version == ANY_VERSION or not version >> NUMBER_BITS)
-        and type(guards) is list
-        and (not guards or read_guard(guards) is not None)
-    ):
-        return path, data, version, guards
-    return None
+class Put(Operation, tag=ops.PUT, kw_only=True):
+    """A SET of any version that may create."""
+
+    path: str
+    data: Data
+    parents: bool
+    guards: Guards
+    version: ClassVar[int] = ANY_VERSION
+    may_create: ClassVar[bool] = True
 
 
-def read_delete(request: list[object]) -> Delete | None:
-    """Read a DELETE."""
-    if len(request) != 7:
-        return None
-    _, _, _, path, version, recursive, guards = request
-    if (
-        type(path) is str
-        and type(version) is int
-        and (version == ANY_VERSION or not version >> NUMBER_BITS)
-        and type(recursive) is bool
-        and type(guards) is list
-        and (not guards or read_guard(guards) is not None)
-    ):
-        return path, version, guards
-    return None
+class Set(Operation, tag=ops.SET, kw_only=True):
+    """Of bytes."""
+
+    path: str
+    data: Data
+    version: Version
+    guards: Guards
+    may_create: ClassVar[bool] = False
 
 
-def read_acquire(request: list[object]) -> Acquire | None:
-    """Read an ACQUIRE with a short note."""
-    if len(request) != 8:
-        return None
-    _, _, _, path, shared, wait, delay_ms, note = request
-    if (
-        type(path) is str
-        and type(shared) is bool
-        and type(wait) is bool
-        and type(delay_ms) is int
-        and 0 <= delay_ms <= limits.LOCK_DELAY_MS_MAX
-        and type(note) is str
-        and len(note) <= NOTE_LENGTH_MAX
-    ):
-        return path, shared, delay_ms, note
-    return None
+class Delete(Operation, tag=ops.DELETE, kw_only=True):
+    """Of a node, or with all below it."""
+
+    path: str
+    version: Version
+    recursive: bool
+    guards: Guards
 
 
-def read_release(request: list[object]) -> Release | None:
-    """Read a RELEASE: all that are well formed are plain."""
-    if len(request) != 5:
-        return None
-    _, _, _, path, claim = request
-    if type(path) is str and type(claim) is int and not claim >> NUMBER_BITS:
-        return path, claim
-    return None
+class Acquire(Operation, tag=ops.ACQUIRE, kw_only=True):
+    """With a short note."""
+
+    path: str
+    shared: bool
+    wait: bool
+    delay_ms: Annotated[int, Meta(ge=0, le=limits.LOCK_DELAY_MS_MAX)]
+    note: Annotated[str, Meta(max_length=NOTE_LENGTH_MAX)]
 
 
-def read_checked_write(request: list[object]) -> CheckedWrite | None:
-    """Read a MULTI, or a TXN without a second branch, that only checks and then writes once."""
-    if request[0] == ops.TXN and len(request) == 6 and request[5] == []:
-        conditions, steps = request[3], request[4]
-    elif request[0] == ops.MULTI and len(request) == 4:
-        conditions, steps = [], request[3]
-    else:
-        return None
-    if type(steps) is not list or not 0 < len(steps) <= limits.TXN_OPS_MAX:
-        return None
-    *before, write = steps
-    for step in before:
-        if _op_of(step) not in _CHECKS:
-            return None
-    if _op_of(write) not in _WRITES:
-        return None
-    try:
-        checks = list(map(parse_step, before))
-        return parse_conditions(conditions), checks, [write[0], 0, 0, *write[1:]]
-    except MalformedCommand:
-        return None
+class Release(Operation, tag=ops.RELEASE, kw_only=True):
+    """All that are well formed are plain."""
+
+    path: str
+    claim: Number
 
 
-def _op_of(step: object) -> int | None:
-    return step[0] if type(step) is list and step and type(step[0]) is int else None
+class CheckVersion(Operation, tag=ops.CHECK_VERSION, kw_only=True):
+    """The checks have the fields of their namesakes in `commands.py`, in the same order."""
+
+    path: str
+    version: Version
 
 
-READERS: Final[dict[object, Callable[[list[object]], object]]] = {
-    ops.CREATE: read_create,
-    ops.PUT: read_write,
-    ops.SET: read_write,
-    ops.DELETE: read_delete,
-    ops.ACQUIRE: read_acquire,
-    ops.RELEASE: read_release,
-}
-"""The reader for each operation whose reader leaves nothing unread."""
+class CheckToken(Operation, tag=ops.CHECK_TOKEN, kw_only=True):
+    """With the one above, all that may stand in a branch."""
+
+    path: str
+    token: Number
 
 
-def is_plain(op: int, serial: Serial, request: list[object]) -> bool:
-    """Tell whether a request whose serial is at least 1 is plain: it needs no `validate` then."""
-    read, floor = READERS.get(op), request[2]
-    return (
-        read is not None
-        and type(floor) is int
-        and 0 <= floor <= serial
-        and not serial >> NUMBER_BITS
-        and read(request) is not None
+class CheckExists(Operation, tag=ops.CHECK_EXISTS, kw_only=True):
+    """Only as a condition."""
+
+    path: str
+    exists: bool
+
+
+class CheckData(Operation, tag=ops.CHECK_DATA, kw_only=True):
+    """Only as a condition."""
+
+    path: str
+    data: Data
+
+
+class CheckMzxid(Operation, tag=ops.CHECK_MZXID, kw_only=True):
+    """Only as a condition."""
+
+    path: str
+    revision: Number
+
+
+class CheckCzxid(Operation, tag=ops.CHECK_CZXID, kw_only=True):
+    """Only as a condition."""
+
+    path: str
+    revision: Number
+
+
+Write: TypeAlias = Create | Put | Set | Delete
+Check: TypeAlias = CheckVersion | CheckToken | CheckExists | CheckData | CheckMzxid | CheckCzxid
+Branch: TypeAlias = Annotated[
+    tuple[Write | CheckVersion | CheckToken, ...], Meta(max_length=STEPS_MAX)
+]
+
+
+class Transaction(Operation, tag=ops.TXN, kw_only=True):
+    """Of a few steps. A state has all of them from `versions.CZXID_IS_CHECKED` on."""
+
+    conditions: Annotated[tuple[Check, ...], Meta(max_length=STEPS_MAX)]
+    then: Branch
+    otherwise: Branch
+
+
+class Multi(Operation, tag=ops.MULTI, kw_only=True):
+    """ZooKeeper's transaction, of a few steps."""
+
+    then: Branch
+    conditions: ClassVar[tuple[()]] = ()
+    otherwise: ClassVar[tuple[()]] = ()
+
+
+Mutation: TypeAlias = Write | Acquire | Release | Transaction
+"""What a native client may send."""
+MUTATIONS: Final = frozenset(kind.__struct_config__.tag for kind in get_args(Mutation))
+"""Their numbers."""
+
+
+class As(Operation, tag=ops.AS, kw_only=True):
+    """The word of a door on who has sent something."""
+
+    who: Annotated[Who, Meta(max_length=IDENTITIES_MAX)]
+    operation: Mutation | Multi
+
+
+Logged: TypeAlias = Mutation | Multi | As
+
+
+class Request(Operation):
+    """An operation as it is sent: `[op, serial, floor, *arguments]`.
+
+    Who takes one has still to see that the floor is not above the serial.
+    """
+
+    op: ClassVar[int]
+    if TYPE_CHECKING:  # fields of each subclass: of its two bases only one may have any
+        serial: Serial
+        floor: Serial
+
+
+REQUESTS: Final[dict[type, type]] = {
+    kind: defstruct(
+        kind.__name__,
+        [("serial", Positive), ("floor", Number)],
+        bases=(kind, Request),
+        namespace={"op": kind.__struct_config__.tag},
     )
+    for kind in get_args(Logged)
+}
+"""For each operation its subclass that is a `Request`."""
+
+
+def _request_of(kinds: object) -> type:
+    return reduce(or_, (REQUESTS[kind] for kind in get_args(kinds)))
+
+
+read_mutation: Final[Callable[[bytes], Request]] = Decoder(_request_of(Mutation)).decode
+"""Return the mutation in a native client's frame."""
+read_entry: Final[Callable[[bytes], tuple[SessionId, Request]]] = Decoder(
+    GenericAlias(tuple, (Number, _request_of(Logged)))
+).decode
+"""Return the session and the request in an entry of the log."""
+read_get: Final[Callable[[bytes], tuple[int, Serial, int, Index, str]]] = Decoder(
+    tuple[
+        Annotated[int, Meta(ge=ops.GET, le=ops.GET)],
+        Positive,
+        Annotated[int, Meta(ge=ops.LINEARIZABLE, le=ops.STALE)],
+        Number,
+        str,
+    ]
+).decode
+"""Return op, serial, consistency, least revision and path of a GET."""

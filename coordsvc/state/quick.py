@@ -10,19 +10,19 @@ own. `test_quick.py` holds the two ways against each other.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
+
+from msgspec.structs import astuple
 
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, Serial
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import acl, plain, quota, versions
+from coordsvc.state import acl, commands, plain, quota, versions
 from coordsvc.state.acl import Who
-from coordsvc.state.arguments import MalformedCommand
 from coordsvc.state.digest import Digest
 from coordsvc.state.events import Event
 from coordsvc.state.expiry import Expiry
-from coordsvc.state.foreign import sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import Claim, Lock, LockTable
 from coordsvc.state.results import Applied
@@ -33,7 +33,7 @@ from coordsvc.state.writes import Writes
 from coordsvc.state.znode import FIT_EVERY, Znode
 
 ShortWay: TypeAlias = Callable[
-    ["ShortWays", Session, Serial, list[object], Index, Millis], Applied | None
+    ["ShortWays", Session, Serial, object, Index, Millis], Applied | None
 ]
 
 _ANYBODY: Final[Who] = ()
@@ -41,15 +41,23 @@ _ANYBODY: Final[Who] = ()
 _LASTING: Final = ops.EPHEMERAL
 """Nodes of a kind up to this one do not go by themselves, so the expiry knows nothing of them."""
 _STAYING: Final = PROTECTED | {paths.ROOT}
+_CHECKS: Final[dict[type, type[commands.Check]]] = {
+    plain.CheckVersion: commands.CheckVersion,
+    plain.CheckToken: commands.CheckToken,
+    plain.CheckExists: commands.CheckExists,
+    plain.CheckData: commands.CheckData,
+    plain.CheckMzxid: commands.CheckMzxid,
+    plain.CheckCzxid: commands.CheckCzxid,
+}
 
 
 class ShortWays:
     """Applies plain requests to the parts of one state machine.
 
-    `by_op` has the way of each operation that has one. Its caller has seen to it that the session
+    `by_kind` has the way of each class of `plain.py`. Its caller has seen to it that the session
     is there, has been answered before, and did not send this command before, and that no snapshot
     has to see first what changes (all its sweeps begin and end together). A way returns None, and
-    has changed nothing, if the general one must be taken: the request is not plain, it fails, or
+    has changed nothing, if the general one must be taken: the request fails, or
     there is something rare to look at: a quota, another who waits, a rule for an address.
     """
 
@@ -61,7 +69,7 @@ class ShortWays:
         "_tree",
         "_who",
         "_writes",
-        "by_op",
+        "by_kind",
         "digest",
     )
 
@@ -84,81 +92,89 @@ class ShortWays:
         self._who = _ANYBODY
         self.digest = digest
         """Of the version of the state that runs."""
-        self.by_op: Final[dict[object, ShortWay]] = {
-            ops.CREATE: ShortWays._create,
-            ops.PUT: ShortWays._write,
-            ops.SET: ShortWays._write,
-            ops.DELETE: ShortWays._delete,
-            ops.ACQUIRE: ShortWays._acquire,
-            ops.RELEASE: ShortWays._release,
-            ops.TXN: ShortWays._checked_write,
-            ops.MULTI: ShortWays._checked_write,
-            ops.AS: ShortWays._as,
+        ways: dict[type, object] = {
+            plain.Create: ShortWays._create,
+            plain.Put: ShortWays._write,
+            plain.Set: ShortWays._write,
+            plain.Delete: ShortWays._delete,
+            plain.Acquire: ShortWays._acquire,
+            plain.Release: ShortWays._release,
+            plain.Transaction: ShortWays._checked_write,
+            plain.Multi: ShortWays._checked_write,
+            plain.As: ShortWays._as,
         }
+        ways |= {plain.REQUESTS[kind]: way for kind, way in ways.items()}
+        self.by_kind: Final = cast("dict[type, ShortWay]", ways)  # each takes its own kind
 
     def _as(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self, session: Session, serial: Serial, request: plain.As, index: Index, time_ms: Millis
     ) -> Applied | None:
         if self._tree.version < versions.AS_ANYTHING:
             return None
+        operation = request.operation
+        self._who = request.who
         try:
-            who, request = sender_of(request)
-        except MalformedCommand:
-            return None
-        way = self.by_op.get(request[0])
-        if way is None:
-            return None
-        self._who = who
-        try:
-            return way(self, session, serial, request, index, time_ms)
+            return self.by_kind[type(operation)](self, session, serial, operation, index, time_ms)
         finally:
             self._who = _ANYBODY
 
     def _checked_write(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self,
+        session: Session,
+        serial: Serial,
+        request: plain.Transaction | plain.Multi,
+        index: Index,
+        time_ms: Millis,
     ) -> Applied | None:
         """Compare and set: with one write, which comes last, there is never anything to undo."""
-        read = plain.read_checked_write(request)
-        if read is None or self._tree.version < versions.CZXID_IS_CHECKED:
+        steps = request.then
+        if not steps or request.otherwise or self._tree.version < versions.CZXID_IS_CHECKED:
             return None
-        conditions, checks, write = read
+        checks, write = steps[:-1], steps[-1]
+        way = self.by_kind.get(type(write))
+        for check in checks:
+            if type(check) not in _CHECKS:
+                return None
+        if way is None:
+            return None
         turn = Turn(index, time_ms, session.id)
         turn.who = self._who
-        for condition in conditions:
-            code = self._writes.run(turn, condition)[0]
-            if code == codes.DENIED or (code and plain.READERS[write[0]](write) is None):
+        for condition in request.conditions:
+            code = self._code_of(turn, condition)
+            if code == codes.DENIED:
                 return None
             if code:  # as it does for most of those who compete
                 self.digest.take_value(index, time_ms, session.id, (False, []))
                 return Applied(session.id, serial, codes.OK, index, (False, []))
         results: list[Value] = []
         for check in checks:
-            if self._writes.run(turn, check)[0]:
+            if self._code_of(turn, check):
                 return None
             results.append((codes.OK, None))
-        applied = self.by_op[write[0]](self, session, serial, write, index, time_ms)
+        applied = way(self, session, serial, write, index, time_ms)
         if applied is not None:
             results.append((codes.OK, applied.value))
             applied.value = (True, results)
         return applied
 
-    def _holds(self, guards: plain.SentGuards) -> bool:
-        guard = plain.read_guard(guards)
-        return guard is not None and self._locks.is_valid(guard[0], guard[1])
+    def _code_of(self, turn: Turn, check: plain.Operation) -> int:
+        path, expected = astuple(check)
+        return self._writes.run(turn, _CHECKS[type(check)](path, expected))[0]
+
+    def _holds(self, guards: plain.Guards) -> bool:
+        ((path, token),) = guards
+        return self._locks.is_valid(path, token)
 
     def _create(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self, session: Session, serial: Serial, request: plain.Create, index: Index, time_ms: Millis
     ) -> Applied | None:
-        read = plain.read_create(request)
-        if read is None:
-            return None
-        path, data, kind, sequential, guards = read
+        path, data, kind, guards = request.path, request.data, request.kind, request.guards
         nodes = self._tree.nodes
         parent_path = path[: path.rfind("/")] or paths.ROOT
         parent = nodes.get(parent_path)
         if parent is None:
             return None
-        if sequential:
+        if request.sequential:
             path = f"{path}{parent.creates:010d}"
         quotas = nodes.get(quota.QUOTA)
         if (
@@ -195,18 +211,23 @@ class ShortWays:
         return Applied(session.id, serial, codes.OK, index, (path, stat), [event])
 
     def _write(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self,
+        session: Session,
+        serial: Serial,
+        request: plain.Put | plain.Set,
+        index: Index,
+        time_ms: Millis,
     ) -> Applied | None:
-        read = plain.read_write(request)
-        if read is None:
-            return None
-        path, data, version, guards = read
+        path, data, version, guards = request.path, request.data, request.version, request.guards
         nodes = self._tree.nodes
         node = nodes.get(path)
         if node is None:
-            if request[0] == ops.SET:
+            if not request.may_create:
                 return None
-            create = [ops.CREATE, 0, 0, path, data, ops.PERSISTENT, False, False, 0, guards]
+            create = plain.Create(
+                path=path, data=data, kind=ops.PERSISTENT, sequential=False, parents=False,
+                ttl_ms=0, guards=guards,
+            )  # fmt: skip
             applied = self._create(session, serial, create, index, time_ms)
             if applied is not None:
                 applied.value = (True, nodes[path].stat())
@@ -228,16 +249,13 @@ class ShortWays:
         event = Event(ops.CHANGED, path, index, stat, data, node.acl)
         self._history.append(event)
         self.digest.take_change(index, time_ms, event)
-        value = stat if request[0] == ops.SET else (False, stat)
+        value = (False, stat) if request.may_create else stat
         return Applied(session.id, serial, codes.OK, index, value, [event])
 
     def _delete(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self, session: Session, serial: Serial, request: plain.Delete, index: Index, time_ms: Millis
     ) -> Applied | None:
-        read = plain.read_delete(request)
-        if read is None:
-            return None
-        path, version, guards = read
+        path, version, guards = request.path, request.version, request.guards
         nodes = self._tree.nodes
         node = nodes.get(path)
         quotas = nodes.get(quota.QUOTA)
@@ -277,12 +295,14 @@ class ShortWays:
         return Applied(session.id, serial, codes.OK, index, 1, [event])
 
     def _acquire(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self,
+        session: Session,
+        serial: Serial,
+        request: plain.Acquire,
+        index: Index,
+        time_ms: Millis,
     ) -> Applied | None:
-        read = plain.read_acquire(request)
-        if read is None:
-            return None
-        path, shared, delay_ms, note = read
+        path = request.path
         locks = self._locks.by_path
         node = self._tree.nodes.get(path)
         claims = session.claimed
@@ -294,7 +314,9 @@ class ShortWays:
         ):
             return None
         lock = locks[path] = Lock()
-        lock.holders[index] = Claim(index, session.id, delay_ms, note, time_ms, shared, index)
+        lock.holders[index] = Claim(
+            index, session.id, request.delay_ms, request.note, time_ms, request.shared, index
+        )
         if claims is None:
             session.claimed = {index: path}
         else:
@@ -308,12 +330,14 @@ class ShortWays:
         return Applied(session.id, serial, codes.OK, index, value)
 
     def _release(
-        self, session: Session, serial: Serial, request: list[object], index: Index, time_ms: Millis
+        self,
+        session: Session,
+        serial: Serial,
+        request: plain.Release,
+        index: Index,
+        time_ms: Millis,
     ) -> Applied | None:
-        read = plain.read_release(request)
-        if read is None:
-            return None
-        path, claim = read
+        path, claim = request.path, request.claim
         locks = self._locks.by_path
         lock = locks.get(path)
         node = self._tree.nodes.get(path)

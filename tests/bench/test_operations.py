@@ -73,7 +73,7 @@ def test_answers_of_a_turn_leave_in_one_write(group: Group) -> None:
     assert 0 < group.leader.counts["client writes"] <= BATCHES + 2, group.leader.counts
 
 
-@pytest.mark.parametrize(("outstanding", "most"), [(1, 375), (OUTSTANDING, 53.5)])
+@pytest.mark.parametrize(("outstanding", "most"), [(1, 366), (OUTSTANDING, 44.5)])
 def test_a_write_takes_few_calls_in_all_of_leader_followers_and_client(
     outstanding: int, most: float
 ) -> None:
@@ -134,7 +134,7 @@ def create_and_delete(group: Group, path: str, done: Done) -> None:
     mutate(ops.CREATE, (f"{path}-x", VALUE, ops.PERSISTENT, False, False, 0, ()), created)
 
 
-@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 101), (create_and_delete, 113)])
+@pytest.mark.parametrize(("pair", "most"), [(lock_and_unlock, 83), (create_and_delete, 95)])
 def test_a_pair_of_writes_takes_few_calls_in_all(
     pair: Callable[[Group, str, Done], None], most: int
 ) -> None:

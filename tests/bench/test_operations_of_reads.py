@@ -58,9 +58,9 @@ def test_local_reads_ask_nobody_and_are_answered_at_once(group: Group) -> None:
     ("consistency", "outstanding", "most"),
     [
         (ops.LINEARIZABLE, 1, 205),
-        (ops.LINEARIZABLE, OUTSTANDING, 24),
+        (ops.LINEARIZABLE, OUTSTANDING, 23),
         (ops.STALE, 1, 73),
-        (ops.STALE, OUTSTANDING, 19),
+        (ops.STALE, OUTSTANDING, 18),
     ],
 )
 def test_a_read_takes_few_calls_in_all_of_leader_followers_and_client(

@@ -9,9 +9,11 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from msgspec.structs import astuple
+
 from coordsvc.base import limits
 from coordsvc.base.errors import Refused
-from coordsvc.base.ids import Millis, Serial, SessionId
+from coordsvc.base.ids import Index, Millis, Serial, SessionId
 from coordsvc.protocols.identity import with_super
 from coordsvc.protocols.native import listings, watching
 from coordsvc.protocols.native.backlog import Backlog, is_ping
@@ -41,16 +43,20 @@ from coordsvc.protocols.native.sender import authenticated, has_moved, signed
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.disk_room import grows
 from coordsvc.replica.reads import is_served_at_once
+from coordsvc.state import plain, versions
 from coordsvc.state.acl import Who, who_at
 from coordsvc.state.foreign import fault_of
 from coordsvc.state.parsing import validate
-from coordsvc.state.plain import is_plain
 from coordsvc.watch.table import without_data
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import PROGRESS_BYTES, FrameError, FrameSplitter, decode
 
 TAKING_MS: Final = 250
 """So often a client hears that its request is arriving: ours leaves after a silent second."""
+# Compiled code would look these up for each request.
+_read_get: Final = plain.read_get
+_read_mutation: Final = plain.read_mutation
+_PLAIN_MUTATIONS: Final = plain.MUTATIONS
 
 
 class NativeConversation(Connection):
@@ -216,6 +222,46 @@ class NativeConversation(Connection):
             if not is_ping(body):  # which keeps a lease, and shows nobody a change
                 self._hold([body])
                 return
+        if len(body) > 1 and len(self.pending) + self._reading < limits.REQUESTS_IN_FLIGHT_MAX:
+            likely_op = body[1]  # it is, where array and number have their shortest forms
+            if likely_op == ops.GET:
+                if self._took_plain_get(body, now):
+                    return
+            elif likely_op in _PLAIN_MUTATIONS and self._took_plain_mutation(body):
+                return
+        self._take_generally(body, now)
+
+    def _took_plain_get(self, body: bytes, now: Millis) -> bool:
+        try:
+            op, serial, consistency, min_revision, path = _read_get(body)
+        except plain.NOT_PLAIN:
+            return False
+        self._hall.requests[op] += 1
+        self._ask(Read(serial, op, [path]), consistency, min_revision, now)
+        return True
+
+    def _took_plain_mutation(self, body: bytes) -> bool:
+        """Pass it on, unless there may be a reason to refuse it: that is told the general way."""
+        try:
+            request = _read_mutation(body)
+        except plain.NOT_PLAIN:
+            return False
+        op, serial, replica = request.op, request.serial, self._replica
+        if (
+            request.floor > serial
+            or not self.session
+            or serial in self.pending
+            or replica.health.room.refusal
+            or (op == ops.TXN and replica.machine.version < versions.CZXID_IS_CHECKED)
+        ):
+            return False
+        self._hall.requests[op] += 1
+        if self._named:
+            body = signed(self._who, [op, *astuple(request)], replica.machine.version)
+        replica.submit(self, serial, self._prefix + body)
+        return True
+
+    def _take_generally(self, body: bytes, now: Millis) -> None:
         try:
             request = decode(body) if len(body) <= UNCOUNTED_BYTES else decode_counted(body)
         except FrameError as error:
@@ -256,12 +302,11 @@ class NativeConversation(Connection):
         if serial in self.pending:
             self.refused(serial, codes.MALFORMED, "that serial is in use")
             return
-        if not is_plain(op, serial, request):
-            check = validate if op in ops.MUTATIONS else fault_of
-            code, text = check(request, replica.machine.version)
-            if code:
-                self.refused(serial, code, text)
-                return
+        check = validate if op in ops.MUTATIONS else fault_of
+        code, text = check(request, replica.machine.version)
+        if code:
+            self.refused(serial, code, text)
+            return
         full = replica.health.room.refusal
         if full and grows(request) and not self._is_copy(serial):
             self.refused(serial, codes.DISK_FULL, full)
@@ -284,28 +329,36 @@ class NativeConversation(Connection):
         except BadReadError as error:
             self.refused(serial, codes.MALFORMED, str(error))
             return
-        if type(read) is Read:
-            if op == ops.UNWATCH:
-                self._unwatch(read)
-                return
-            if (
-                consistency != ops.LINEARIZABLE  # spares the commonest one a call
-                and is_served_at_once(consistency, min_revision, self._replica.machine.revision)
-                and not self._replica.health.halted
-            ):
-                self._answer(read)
-                return
-        elif read.asks_the_cluster(consistency, self.session, self._replica.applied):
-            consistency = ops.LINEARIZABLE
+        if isinstance(read, Watch):
+            if read.asks_the_cluster(consistency, self.session, self._replica.applied):
+                consistency = ops.LINEARIZABLE
+            self._reading += 1
+            self._replica.read(
+                self, serial, read, consistency=consistency, min_revision=min_revision, now=now
+            )
+        elif op == ops.UNWATCH:
+            self._unwatch(read)
+        else:
+            self._ask(read, consistency, min_revision, now)
+
+    def _ask(self, read: Read, consistency: int, min_revision: Index, now: Millis) -> None:
+        replica = self._replica
+        if (
+            consistency != ops.LINEARIZABLE  # spares the commonest one a call
+            and is_served_at_once(consistency, min_revision, replica.machine.revision)
+            and not replica.health.halted
+        ):
+            self._answer(read)
+            return
         self._reading += 1
-        self._replica.read(
+        replica.read(
             self,
-            serial,
+            read.serial,
             read,
             consistency=consistency,
             min_revision=min_revision,
             now=now,
-            patient=op == ops.PING,
+            patient=read.op == ops.PING,
         )
 
     # ------------------------------------------------------------------ from the replica

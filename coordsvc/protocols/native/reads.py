@@ -77,16 +77,6 @@ def read_request(op: int, serial: Serial, request: list[object]) -> tuple[Read |
         BadReadError: says what is wrong with it.
 
     """
-    if op == ops.GET and len(request) == 5:  # the most frequent one, in one look
-        _op, _serial, consistency, min_revision, path = request
-        if (
-            type(path) is str
-            and type(consistency) is int
-            and ops.LINEARIZABLE <= consistency <= ops.STALE
-            and type(min_revision) is int
-            and min_revision >= 0
-        ):
-            return Read(serial, op, [path]), consistency, min_revision
     if len(request) < 4:
         raise BadReadError("a read is [op, serial, consistency, min_revision, ...]")
     consistency, min_revision, arguments = request[2], request[3], request[4:]

@@ -3,11 +3,13 @@
 A step is a session, its request, and how many serials back that is: it may be a copy.
 """
 
+from unittest.mock import patch
+
 import msgpack
 
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import ops
-from coordsvc.state import versions
+from coordsvc.state import plain, versions
 from coordsvc.state.machine import StateMachine
 
 FIRST = 10
@@ -55,6 +57,12 @@ def chunks_of(capture):
     return chunks
 
 
+def apply_generally(machine, index, time_ms, data):
+    """Apply an entry as if nothing were plain."""
+    with patch("coordsvc.state.machine._read_plain", side_effect=plain.NOT_PLAIN[0]):
+        return machine.apply(index, time_ms, data)
+
+
 def life(steps, *, short, version=versions.NEWEST, capture_at=0, restore_at=0):
     """Return everything anybody could see of a state machine that lived through `steps`."""
     machine = opened(version=version)
@@ -64,12 +72,10 @@ def life(steps, *, short, version=versions.NEWEST, capture_at=0, restore_at=0):
             capture = machine.capture()
         if index == restore_at and not capture_at:
             machine = StateMachine.restore(chunks_of(machine.capture()))
-        if not short:
-            machine._short_ways.by_op.clear()
         time_ms += limits.CONTAINER_IDLE_MS if request[0] == ops.TICK else 1
         sender = machine.sessions.by_id.get(session)
         data = entry(index, session, request, back, sender and sender.claims)
-        applied = machine.apply(index, time_ms, data)
+        applied = (StateMachine.apply if short else apply_generally)(machine, index, time_ms, data)
         claims = [each.claims for each in machine.sessions.by_id.values()]
         mine = [each.ephemerals for each in machine.sessions.by_id.values()]
         seen.append(repr((applied, machine.digest, machine.next_due_ms(), claims, mine)))

@@ -312,6 +312,7 @@ SET = (ops.SET, "/a", b"", -1, [])
         (ops.MULTI, [SET, (ops.DELETE, "/none", -1, False, [])]),
         *((ops.MULTI, steps) for steps in ([], None, [SET, SET], [SET, FAILS])),
         (ops.MULTI, [SET], []),
+        *((ops.TXN, [FAILS], steps, []) for steps in ([], [SET, SET], [SET, HOLDS])),
         (ops.TXN, None, [SET], []),
         (ops.TXN, [], [SET]),
         (ops.TXN, [], [SET], [], []),
@@ -332,6 +333,11 @@ def test_a_check_takes_the_right_to_read(step, reader):
         *((1, each, 0) for each in (step, (ops.AS, STRANGER, step), (ops.AS, USER, step))),
     ]
     assert life(steps, short=True) == life(steps, short=False)
+
+
+def test_a_floor_above_its_serial_is_malformed_on_either_way():
+    data = msgpack.packb([1, [ops.PUT, 20, 21, "/a", b"", False, []]])
+    assert answered().apply(10, 10, data).code == codes.MALFORMED
 
 
 CYCLE = [

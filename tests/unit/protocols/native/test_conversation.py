@@ -10,8 +10,9 @@ from coordsvc.protocols.native.reads import SHORT_DATA_BYTES
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.messages import Dismissal
 from coordsvc.replica.restoration import REVISION_BUMP
+from coordsvc.state import versions
 from coordsvc_client.wire import codes, ops
-from coordsvc_client.wire.framing import encode_frame
+from coordsvc_client.wire.framing import encode_frame, frame_of
 from tests.unit.protocols.native.conftest import SERVERS, House
 
 
@@ -128,6 +129,8 @@ def test_what_is_no_request_ends_the_connection(guest, request_):
         ([ops.CHECK_VERSION, 1, 1, "/a", 0], codes.UNSUPPORTED),
         ([ops.GET, 1, 0, 0], codes.MALFORMED),
         ([ops.GET, 1, 9, 0, "/"], codes.MALFORMED),
+        ([ops.GET, 1, 0, -1, "/"], codes.MALFORMED),
+        ([ops.AS, 1, 1, [["super", ""]], [ops.PUT, "/a", b"", True, []]], codes.UNSUPPORTED),
     ],
 )
 def test_a_bad_request_is_refused_and_never_gets_into_the_log(house, guest, request_, code):
@@ -135,6 +138,23 @@ def test_a_bad_request_is_refused_and_never_gets_into_the_log(house, guest, requ
     guest.send(request_)
     assert [each[:2] for each in guest.hear()] == [[request_[1], code]]
     assert house.replica.raft.last_index == last
+
+
+def test_a_condition_that_the_state_has_not_yet_is_refused(house, guest):
+    house.replica.machine.version = versions.CZXID_IS_CHECKED - 1
+    last = house.replica.raft.last_index
+    serial = guest.mutate(ops.TXN, [[ops.CHECK_CZXID, "/", 0]], [], [])
+    assert [each[:2] for each in guest.sent()] == [[serial, codes.MALFORMED]]
+    assert house.replica.raft.last_index == last
+
+
+def test_requests_in_longer_forms_than_need_be_are_done_all_the_same(house, guest):
+    for request in ([ops.PUT, 1, 1, "/a", b"x", True, []], [ops.GET, 2, 0, 0, "/a"]):
+        body = bytes([0xDC, 0, len(request)]) + msgpack.packb(request)[1:]
+        guest.talk.receive_data(frame_of(body), house.now)
+        ((serial, code, _, value),) = guest.hear()
+        assert (serial, code) == (request[1], codes.OK)
+    assert value[0] == b"x"
 
 
 def test_a_serial_is_not_used_twice_at_a_time(guest):
