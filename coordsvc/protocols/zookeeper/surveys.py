@@ -2,7 +2,8 @@
 
 Thousands of them fit into what is read from a socket at once. So they share a slice of each turn
 of the event loop, and keep nobody waiting but who asks. What changes meanwhile may be counted or
-not, as in ZooKeeper.
+not, as in ZooKeeper. What looks at little is answered at once: behind thousands of long ones it
+would wait, and its client's pings with it, for longer than a session lasts.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from collections.abc import Iterator
 from typing import Final, Protocol
 
 from coordsvc.base.ids import SessionId
+from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import INT, JuteError, Reader, pack_string, pack_vector
@@ -48,14 +50,20 @@ def begin(hall: ZooKeeperHall, asker: Asker, frame: bytes, who: Who, session: Se
     try:
         if op == numbers.GET_EPHEMERALS:
             steps = _list_ephemerals(machine, session, reader.read_string() or "")
+            owner = machine.sessions.by_id.get(session)
+            is_short = owner is None or len(owner.ephemerals) <= FEW
         else:
-            steps = _count_below(machine.tree.nodes, node_at(machine, reader.read_text(), who))
+            nodes, top = machine.tree.nodes, node_at(machine, reader.read_text(), who)
+            steps, is_short = _count_below(nodes, top), _has_few_below(nodes, top)
     except JuteError:
         later.decide(numbers.MARSHALLING_ERROR)
     except ReadError as failed:
         later.decide(failed.error)
     else:
-        hall.surveys.append(_carry_out(steps, asker, later))
+        if is_short:
+            later.decide(body=next(step for step in steps if isinstance(step, bytes)))
+        else:
+            hall.surveys.append(_carry_out(steps, asker, later))
     return later
 
 
@@ -72,14 +80,23 @@ def go_on(surveys: deque[Iterator[int]]) -> None:
 
 def _carry_out(steps: Iterator[int | bytes], asker: Asker, later: Later) -> Iterator[int]:
     """Yield how many nodes each step has looked at, until the answer is told."""
-    for step in steps:
-        if asker.closed:
-            return
+    while not asker.closed and (step := next(steps, None)) is not None:  # the first copies a list
         if isinstance(step, bytes):
             later.decide(body=step)
             asker.settle(later)
         else:
             yield step
+
+
+def _has_few_below(nodes: NodeTable, top: Znode) -> bool:
+    count, to_visit = 0, [top]
+    while to_visit:
+        if children := to_visit.pop().children:
+            count += len(children)
+            if count > FEW:
+                return False
+            to_visit += [nodes[path] for path in children]
+    return True
 
 
 def _count_below(nodes: NodeTable, top: Znode) -> Iterator[int | bytes]:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper import numbers, records, surveys
 from coordsvc.protocols.zookeeper.jute import pack_frame, pack_string
 from coordsvc.state.znode import Znode
@@ -56,10 +57,44 @@ def test_who_is_gone_is_counted_for_no_more(house, guest, crowd):
     assert not house.hall.surveys
 
 
+def test_nothing_is_begun_for_who_has_gone_while_waiting(house, guest, crowd):
+    class Children(dict):
+        def __iter__(self):
+            pytest.fail("they were copied")
+
+    crowd["/n"].children = Children(crowd["/n"].children)
+    count(guest)
+    guest.talk.lost()
+    surveys.go_on(house.hall.surveys)
+    assert not house.hall.surveys
+
+
+def chain(guest, length):
+    """Make /c with so many descendants, each below the one before."""
+    for depth in range(length + 1):
+        guest.create("/c" * (depth + 1))
+
+
+@pytest.mark.parametrize("size", [0, FEW, FEW + 1])
+def test_a_short_count_waits_for_nobody(guest, size):
+    chain(guest, size)
+    count(guest, "/c")
+    assert guest.talk.data_to_send()[20:] == (size.to_bytes(4, "big") if size <= FEW else b"")
+
+
+@pytest.mark.parametrize("size", [0, FEW, FEW + 1])
+def test_nor_does_a_short_list_of_ephemerals(guest, size):
+    for number in range(size):
+        guest.create(f"/{number}", flags=1)
+    guest.send(numbers.GET_EPHEMERALS, pack_string("/"))
+    assert guest.talk.data_to_send()[20:24] == (size.to_bytes(4, "big") if size <= FEW else b"")
+
+
 def test_several_take_turns(house, guest, crowd):
     other = house.guest()
+    chain(other, FEW + 1)
     count(guest)
-    count(other, "/zookeeper")
+    count(other, "/c")
     surveys.go_on(house.hall.surveys)
     assert other.talk.data_to_send()
     assert not guest.talk.data_to_send()
@@ -91,10 +126,10 @@ def test_faults_are_told_at_once(guest):
 def test_many_ephemerals_are_listed_in_several_turns(house, guest, monkeypatch):
     monkeypatch.setattr(surveys, "NODES_PER_TURN", 10)
     monkeypatch.setattr(surveys, "_NODES_PER_STEP", 4)
-    paths = [f"/{number}" for number in range(30)]
+    paths = [f"/{number}" for number in range(FEW + 8)]
     for path in paths:
         guest.create(path, flags=1)
     guest.send(numbers.GET_EPHEMERALS, pack_string("/1"))
     turns, data = turns_until_answered(house, guest)
-    assert turns == 4
+    assert turns == 5
     assert data[24:] == b"".join(pack_string(path) for path in sorted(paths) if path[1] == "1")
