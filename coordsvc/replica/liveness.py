@@ -7,6 +7,7 @@ leads, so a session whose client lives is not ended by a change of leader (Chubb
 from __future__ import annotations
 
 import heapq
+from collections.abc import Callable
 from typing import Final
 
 from coordsvc.base.ids import Millis, SessionId
@@ -17,6 +18,13 @@ SPARE_DEADLINES: Final = 1_000
 """So many beyond two for each session may stand in the heap, of sessions that have ended."""
 LAPSED_AT_ONCE_MAX: Final = 1_000
 """Some 20 ms of a leader. To a new one all that died with the old are due in the same moment."""
+OWNED_AT_ONCE_MAX: Final = 10_000
+"""Ephemerals and claims of sessions whose expiry is under way. The next ones lapse when these are
+gone: everybody's writes wait behind whatever is in the log."""
+
+
+def _nothing(_session: SessionId) -> int:
+    return 0
 
 
 class Liveness:
@@ -85,14 +93,20 @@ class Liveness:
             self._heard[session] = now
         return True
 
-    def lapse(self, now: Millis) -> list[SessionId]:
-        """Return sessions that have newly lapsed, the earliest; their expiry is to be proposed."""
+    def lapse(self, now: Millis, owned: Callable[[SessionId], int] = _nothing) -> list[SessionId]:
+        """Return sessions that have newly lapsed, the earliest; their expiry is to be proposed.
+
+        `owned` tells how many ephemerals and claims go with one.
+        """
         if now > self._looked_at + STOOD_STILL_MS:
             self._pass_over(now - self._looked_at, now)
         self._looked_at = now
         over: list[SessionId] = []
         heap = self._heap
-        while heap and heap[0][0] <= now and len(over) < LAPSED_AT_ONCE_MAX:
+        if not heap or heap[0][0] > now:
+            return over
+        room = OWNED_AT_ONCE_MAX - sum(map(owned, self.lapsed))
+        while heap and heap[0][0] <= now and len(over) < LAPSED_AT_ONCE_MAX and room > 0:
             _, session = heapq.heappop(heap)
             timeout = self._timeouts.get(session)
             if timeout is None or session in self.lapsed:
@@ -102,6 +116,7 @@ class Liveness:
                 self.lapsed[session] = None
                 self.lapsed_total += 1
                 over.append(session)
+                room -= owned(session)
             else:
                 heapq.heappush(heap, (until, session))
         return over
@@ -109,10 +124,6 @@ class Liveness:
     def _pass_over(self, pause_ms: Millis, now: Millis) -> None:
         """Count no time in which this process stood still: signs of life wait to be read."""
         self._heard = {each: min(at + pause_ms, now) for each, at in self._heard.items()}
-
-    def deadline(self) -> Millis | None:
-        """Return when to call lapse() next."""
-        return self._heap[0][0] if self._heap else None
 
     def remaining_ms(self, session: SessionId, now: Millis) -> Millis | None:
         """Return how long the session has left if it stays silent; None if not known here."""

@@ -8,12 +8,13 @@ from coordsvc.base import limits
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
 from coordsvc.replica.due import LATE_MS, DueWork
-from coordsvc.replica.liveness import Liveness
+from coordsvc.replica.liveness import OWNED_AT_ONCE_MAX, Liveness
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.turning import HOUSEKEEPING_MS
 from coordsvc.state import expiry
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.parsing import read_entry
+from coordsvc.state.sessions import Session
 
 
 class Proposals:
@@ -44,6 +45,19 @@ def test_a_session_that_lapses_is_expired_once():
     due.propose(StateMachine(), 1_000, 0)
     due.propose(StateMachine(), 2_000, 0)
     assert len(proposals.queued) == 1
+
+
+def test_ephemerals_and_claims_both_hold_back_the_next_expiry():
+    liveness, proposals, machine = Liveness(), Proposals(), StateMachine()
+    due = DueWork(Raft(), liveness, proposals, chance=random.Random(1), log=SilentLogger())
+    owner = Session(7, password=b"", timeout_ms=1_000, client_name="", address="", opened_ms=0)
+    machine.sessions.by_id[7] = owner
+    for number in range(OWNED_AT_ONCE_MAX // 2):
+        owner.own(f"/{number}")
+        owner.claim(number, "/lock")
+    liveness.lead({7: 500, 8: 501}, 0)
+    due.propose(machine, 600, 0)
+    assert [read_entry(data)[3][3] for data in proposals.queued] == [7]
 
 
 def test_a_tick_is_asked_for_when_something_is_due_and_not_again_before_it_is_applied():

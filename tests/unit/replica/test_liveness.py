@@ -3,7 +3,12 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coordsvc.replica.liveness import LAPSED_AT_ONCE_MAX, SPARE_DEADLINES, Liveness
+from coordsvc.replica.liveness import (
+    LAPSED_AT_ONCE_MAX,
+    OWNED_AT_ONCE_MAX,
+    SPARE_DEADLINES,
+    Liveness,
+)
 
 
 def leading(now=0, **timeouts):
@@ -14,7 +19,6 @@ def leading(now=0, **timeouts):
 
 def test_a_new_leader_gives_every_session_a_full_timeout():
     liveness = leading(now=1_000, s1=100, s2=50)
-    assert liveness.deadline() == 1_050
     assert liveness.lapse(1_049) == []
     assert liveness.lapse(1_050) == [2]
     assert liveness.lapse(1_100) == [1]
@@ -37,7 +41,6 @@ def test_a_sign_of_life_starts_the_timeout_anew():
     liveness = leading(s1=100)
     assert liveness.heard(1, 90)
     assert liveness.lapse(100) == []
-    assert liveness.deadline() == 190
     assert liveness.remaining_ms(1, 100) == 90
     assert liveness.lapse(190) == [1]
 
@@ -75,7 +78,6 @@ def test_time_in_which_the_leader_stood_still_is_nobody_s_silence():
 
 def test_sessions_come_and_go():
     liveness = leading()
-    assert liveness.deadline() is None
     liveness.opened(5, 100, 10)
     assert liveness.remaining_ms(5, 60) == 50
     assert liveness.remaining_ms(5, 600) == 0
@@ -94,11 +96,11 @@ def test_a_session_that_moves_a_hundred_times_is_looked_at_as_often_as_others():
 
 
 def test_a_follower_keeps_no_clocks():
-    liveness = leading(s1=100)
+    liveness = leading(s1=100, s2=200)
     liveness.lapse(100)
     liveness.follow()
     assert not liveness.lapsed
-    assert liveness.deadline() is None
+    assert liveness.lapse(200) == []
 
 
 steps = st.lists(st.tuples(st.integers(1, 4), st.integers(0, 60)), max_size=40)
@@ -148,3 +150,16 @@ def test_thousands_lapse_a_share_at_a_time_and_who_is_heard_before_its_turn_live
     assert liveness.lapse(150) == [last - 1]
     assert liveness.lapse(219) == []
     assert liveness.lapse(220) == [last]
+
+
+def test_who_own_much_lapse_when_those_before_them_are_gone():
+    liveness = leading(s1=100, s2=101, s3=102, s4=103, s5=104)
+    half = OWNED_AT_ONCE_MAX // 2
+    owned = {1: half, 2: half, 3: 10 * half, 4: half, 5: 0}.get
+    assert liveness.lapse(150, owned) == [1, 2]
+    assert liveness.lapse(200, owned) == []
+    liveness.ended(1)
+    assert liveness.lapse(250, owned) == [3], "however much that is"
+    liveness.ended(2)
+    liveness.ended(3)
+    assert liveness.lapse(300, owned) == [4, 5]
