@@ -1,7 +1,7 @@
 """Plain values to MessagePack, where a server does much of it: answers, entries, messages, images.
 
-msgspec writes the bytes that msgpack does, in a third of the time (decision 7). Reading stays with
-msgpack, and so do digests, of which no byte may ever change.
+msgspec writes the bytes that msgpack does, in a third of the time (decision 7). Digests stay with
+msgpack: no byte of them may ever change.
 """
 
 from __future__ import annotations
