@@ -208,6 +208,7 @@ class ZooKeeperConversation(Connection):
     def _do_alone(self, xid: int, op: int, frame: bytes) -> None:
         if op in surveys.SURVEYS:
             self._wait_for(surveys.begin(self._hall, self, frame, self.who, self.session))
+            self.unsent_bytes += surveys.SHORT_BYTES
         elif op in ANSWERED:
             answer = self._answers.answer(xid, op, frame, self.who, self)
             self._send(answer)

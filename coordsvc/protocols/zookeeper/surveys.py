@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import Final, Protocol
 
 from coordsvc.base.ids import SessionId
-from coordsvc.protocols.crowd import FEW
+from coordsvc.protocols.crowd import FEW, LOOK_BYTES
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import INT, JuteError, Reader, pack_string, pack_vector
@@ -29,6 +29,8 @@ NODES_PER_TURN: Final = 10_000
 _NODES_PER_STEP: Final = 1_000
 UNDER_WAY_MAX: Final = 32
 """So many take turns, and the others wait unbegun: each holds a list of what it has to visit."""
+SHORT_BYTES: Final = FEW * LOOK_BYTES
+"""What the look at a short one weighs, among the answers that a connection gets in a turn."""
 SURVEYS: Final = frozenset({numbers.GET_ALL_CHILDREN_NUMBER, numbers.GET_EPHEMERALS})
 
 

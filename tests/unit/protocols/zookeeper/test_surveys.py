@@ -2,6 +2,7 @@
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper import numbers, records, surveys
 from coordsvc.protocols.zookeeper.jute import pack_frame, pack_string
@@ -23,6 +24,11 @@ def crowd(house, guest):
 
 def count(guest, path="/n"):
     return guest.send(numbers.GET_ALL_CHILDREN_NUMBER, pack_string(path))
+
+
+def all_answers(guest):
+    """Return those of as many turns as it takes."""
+    return [answer for answers in iter(guest.hear, []) for answer in answers]
 
 
 def turns_until_answered(house, guest):
@@ -47,7 +53,7 @@ def test_of_thousands_that_come_at_once_one_is_begun_after_the_other(house, gues
     guest.raw(pack_frame(header + pack_string("/n")) * 5_000)
     assert len(house.hall.surveys) == 1
     crowd["/n"].children = None
-    assert [answer.reader.read_int() for answer in guest.hear()] == [0] * 5_000
+    assert [answer.reader.read_int() for answer in all_answers(guest)] == [0] * 5_000
 
 
 def test_who_is_gone_is_counted_for_no_more(house, guest, crowd):
@@ -88,6 +94,16 @@ def test_nor_does_a_short_list_of_ephemerals(guest, size):
         guest.create(f"/{number}", flags=1)
     guest.send(numbers.GET_EPHEMERALS, pack_string("/"))
     assert guest.talk.data_to_send()[20:24] == (size.to_bytes(4, "big") if size <= FEW else b"")
+
+
+def test_thousands_of_short_counts_of_one_connection_do_not_share_a_turn(guest):
+    chain(guest, FEW)
+    header = records.pack_request_header(1, numbers.GET_ALL_CHILDREN_NUMBER)
+    guest.raw(pack_frame(header + pack_string("/c")) * 2_000)
+    first = len(guest.talk.data_to_send()) // 24
+    assert 0 < first * surveys.SHORT_BYTES <= limits.ANSWER_BYTES_PER_TURN_MAX
+    guest.talk.go_on()
+    assert len(all_answers(guest)) == 2_000 - first
 
 
 def test_several_take_turns(house, guest, crowd):
