@@ -216,15 +216,25 @@ def test_whatever_get_is_plain_is_one():
         read_request(*request[:2], request)
 
 
-@pytest.mark.parametrize("head", [b"\xdd", b"\xdf", b"\xdb", b"\xc6", b"\xc9"])
-def test_nothing_is_made_of_what_is_only_announced(head):
-    entries = [msgpack.packb([9, each]) for each in SENT[:5] + SENT[-2:] + ONLY_LOGGED]
+def with_one_array_long(value, count):
+    """Yield `value` once for each array of arrays in it, with its first item there many times."""
+    if type(value) is list:
+        if value and type(value[0]) is list:
+            yield value[:1] * count
+        for at, item in enumerate(value):
+            for long in with_one_array_long(item, count):
+                yield [*value[:at], long, *value[at + 1 :]]
+
+
+def test_nothing_is_made_of_a_long_array_wherever_it_stands():
+    longs = [long for each in SENT + ONLY_LOGGED for long in with_one_array_long(each, 5_000)]
+    assert longs
+    entries = [msgpack.packb([9, each]) for each in longs]
     tracemalloc.start()
     try:
         for entry in entries:
-            for at in range(len(entry)):
-                read(plain.read_entry, entry[:at] + head + b"\x00\xff\xff\xff" + entry[at + 1 :])
+            read(plain.read_entry, entry)
         _, most = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert most < 100 * limits.KIB
+    assert most < 32 * limits.KIB
