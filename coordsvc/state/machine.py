@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Final, TypeAlias
 
 from coordsvc.base import limits, paths
-from coordsvc.base.ids import Index, Millis, SessionId
+from coordsvc.base.ids import Index, Millis, Serial, SessionId
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.state import image, plain, transactions, versions
 from coordsvc.state.acl import WRITE
@@ -33,6 +33,7 @@ from coordsvc.state.foreign import ForeignRunner, sender_of
 from coordsvc.state.history import History
 from coordsvc.state.locks import LockTable
 from coordsvc.state.parsing import parse, read_entry
+from coordsvc.state.plain_commands import command_of
 from coordsvc.state.quick import ShortWays
 from coordsvc.state.replies import NOTHING
 from coordsvc.state.results import Applied
@@ -45,6 +46,8 @@ from coordsvc.state.znode import STAT_KIND, STAT_OWNER
 _Handler: TypeAlias = Callable[["StateMachine", Turn, Command], Outcome]
 """Not bound, nor are those of the parts: a state that referred to itself would stay in memory when
 a snapshot has taken its place."""
+_Request: TypeAlias = list[object] | plain.Request
+"""Still to be parsed, or plain."""
 _read_plain: Final = plain.read_entry  # compiled code would look it up for each entry
 
 
@@ -126,24 +129,24 @@ class StateMachine:
         try:
             session_id, request = _read_plain(data)
         except plain.NOT_PLAIN:
-            return self._apply_generally(data)
+            return self._apply_parsed(data)
         session = self.sessions.by_id.get(session_id)
         if session is None or self.tree.sweep is not None:
-            return self._apply_generally(data)
+            return self._apply_plain(data, session_id, request)
         serial, floor = request.serial, request.floor
         replies = session.replies
         kept = replies.kept
         if serial <= replies.last_serial or floor > serial or kept is NOTHING:
-            return self._apply_generally(data)
+            return self._apply_plain(data, session_id, request)
         replaces = len(kept) == 1 and replies.last_serial < floor  # it asks one at a time
         while not replaces and kept and kept[0][0] < floor:
             kept.pop(0)
         if len(kept) >= limits.REPLIES_PER_SESSION_MAX:
-            return self._apply_generally(data)
+            return self._apply_plain(data, session_id, request)
         ways = self._short_ways
         applied = ways.by_kind[type(request)](ways, session, serial, request, index, self.time_ms)
         if applied is None:
-            return self._apply_generally(data)
+            return self._apply_plain(data, session_id, request)
         replies.last_serial = serial
         if replaces:  # to empty a list frees its memory, and to fill it asks for that again
             kept[0] = (serial, codes.OK, index, applied.value)
@@ -151,12 +154,24 @@ class StateMachine:
             kept.append((serial, codes.OK, index, applied.value))
         return applied
 
-    def _apply_generally(self, data: bytes) -> Applied:
-        index = self.revision
+    def _apply_plain(self, data: bytes, session_id: SessionId, request: plain.Request) -> Applied:
+        """Take the general way with what was read, unless the parser may have to refuse it."""
+        serial, floor = request.serial, request.floor
+        if floor > serial or self.version < versions.CZXID_IS_CHECKED:
+            return self._apply_parsed(data)
+        return self._apply_generally(session_id, serial, floor, request)
+
+    def _apply_parsed(self, data: bytes) -> Applied:
         try:
             session_id, serial, floor, request = read_entry(data)
         except MalformedCommand as fault:
-            return self._finish(Applied(0, 0, fault.code, index, fault.text))
+            return self._finish(Applied(0, 0, fault.code, self.revision, fault.text))
+        return self._apply_generally(session_id, serial, floor, request)
+
+    def _apply_generally(
+        self, session_id: SessionId, serial: Serial, floor: Serial, request: _Request
+    ) -> Applied:
+        index = self.revision
         if session_id == 0:
             turn = Turn(index, self.time_ms, 0)
             code, value = self._perform(turn, request)
@@ -246,7 +261,15 @@ class StateMachine:
 
     # One entry.
 
-    def _perform(self, turn: Turn, request: list[object]) -> Outcome:
+    def _perform(self, turn: Turn, request: _Request) -> Outcome:
+        if isinstance(request, list):
+            return self._perform_parsed(turn, request)
+        if isinstance(request, plain.As):
+            turn.who = request.who
+            return self._run(turn, command_of(request.operation))
+        return self._run(turn, command_of(request))
+
+    def _perform_parsed(self, turn: Turn, request: list[object]) -> Outcome:
         op = request[0]
         try:
             if op == ops.AS and self.version >= versions.AS_ANYTHING:
@@ -261,6 +284,9 @@ class StateMachine:
             command = parse(request, internal=turn.session == 0, version=self.version)
         except MalformedCommand as fault:
             return fault.code, fault.text
+        return self._run(turn, command)
+
+    def _run(self, turn: Turn, command: Command) -> Outcome:
         write = self._writes.runners.get(type(command))
         if write is not None:
             return write(self._writes, turn, command)

@@ -12,19 +12,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeAlias, cast
 
-from msgspec.structs import astuple
-
 from coordsvc.base import limits, paths
 from coordsvc.base.ids import Index, Millis, Serial
 from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import acl, commands, plain, quota, versions
+from coordsvc.state import acl, plain, quota, versions
 from coordsvc.state.acl import Who
 from coordsvc.state.digest import Digest
 from coordsvc.state.events import Event
 from coordsvc.state.expiry import Expiry
 from coordsvc.state.history import History
 from coordsvc.state.locks import Claim, Lock, LockTable
+from coordsvc.state.plain_commands import CHECKS, check_of
 from coordsvc.state.results import Applied
 from coordsvc.state.sessions import Session, SessionTable
 from coordsvc.state.tree import PROTECTED, Tree
@@ -41,14 +40,6 @@ _ANYBODY: Final[Who] = ()
 _LASTING: Final = ops.EPHEMERAL
 """Nodes of a kind up to this one do not go by themselves, so the expiry knows nothing of them."""
 _STAYING: Final = PROTECTED | {paths.ROOT}
-_CHECKS: Final[dict[type, type[commands.Check]]] = {
-    plain.CheckVersion: commands.CheckVersion,
-    plain.CheckToken: commands.CheckToken,
-    plain.CheckExists: commands.CheckExists,
-    plain.CheckData: commands.CheckData,
-    plain.CheckMzxid: commands.CheckMzxid,
-    plain.CheckCzxid: commands.CheckCzxid,
-}
 
 
 class ShortWays:
@@ -133,7 +124,7 @@ class ShortWays:
         checks, write = steps[:-1], steps[-1]
         way = self.by_kind.get(type(write))
         for check in checks:
-            if type(check) not in _CHECKS:
+            if type(check) not in CHECKS:
                 return None
         if way is None:
             return None
@@ -158,8 +149,7 @@ class ShortWays:
         return applied
 
     def _code_of(self, turn: Turn, check: plain.Operation) -> int:
-        path, expected = astuple(check)
-        return self._writes.run(turn, _CHECKS[type(check)](path, expected))[0]
+        return self._writes.run(turn, check_of(check))[0]
 
     def _holds(self, guards: plain.Guards) -> bool:
         ((path, token),) = guards

@@ -16,16 +16,11 @@ def create(path="/a", data=b"", kind=0, ttl=0, guards=()):
 
 
 REFUSALS = [
-    ("DATA_BYTES_MAX", 3, codes.TOO_LARGE, create(data=b"four")),
     ("PATH_BYTES_MAX", 8, codes.BAD_PATH, create("/longer/than")),
     ("PATH_DEPTH_MAX", 2, codes.BAD_PATH, create("/a/b/c/d")),
-    ("TXN_OPS_MAX", 1, codes.TOO_MANY, [ops.TXN, [], [create(), create("/b")], []]),
     ("GUARDS_MAX", 1, codes.TOO_MANY, create(guards=[["/l", 1], ["/l", 1]])),
-    ("NOTE_BYTES_MAX", 3, codes.TOO_LARGE, [ops.ACQUIRE, "/l", False, True, 0, "four"]),
     ("TTL_MS_MAX", 9, codes.BAD_ARGUMENTS, create(kind=ops.TTL, ttl=10)),
-    ("LOCK_DELAY_MS_MAX", 9, codes.BAD_ARGUMENTS, [ops.ACQUIRE, "/l", False, True, 10, ""]),
     ("NODES_MAX", 2, codes.TOO_MANY, create("/one/too/many")),
-    ("MULTI_OPS_MAX", 1, codes.TOO_MANY, [ops.MULTI, [create(), create("/b")]]),
 ]
 
 
@@ -41,6 +36,35 @@ def test_what_goes_beyond_is_refused_and_leaves_nothing(
     assert not cell.machine.locks.by_path
     monkeypatch.undo()
     assert cell.do(session, *create("/fine")).code == codes.OK
+
+
+def creates(count):
+    return [create(f"/{number}") for number in range(count)]
+
+
+def acquire(delay_ms=0, note=""):
+    return [ops.ACQUIRE, "/l", False, True, delay_ms, note]
+
+
+OF_SHAPES = {
+    "DATA_BYTES_MAX": (codes.TOO_LARGE, lambda size: create(data=bytes(size))),
+    "TXN_OPS_MAX": (codes.TOO_MANY, lambda count: [ops.TXN, [], creates(count), []]),
+    "MULTI_OPS_MAX": (codes.TOO_MANY, lambda count: [ops.MULTI, creates(count)]),
+    "NOTE_BYTES_MAX": (codes.TOO_LARGE, lambda size: acquire(note="x" * size)),
+    "LOCK_DELAY_MS_MAX": (codes.BAD_ARGUMENTS, acquire),
+}
+"""Bounds that the shapes of plain requests took in when they were imported: not to be lowered."""
+
+
+@pytest.mark.parametrize("name", OF_SHAPES)
+def test_one_more_than_the_bound_is_refused_and_the_bound_itself_is_not(cell, name):
+    session, bound = cell.open(), getattr(limits, name)
+    code, request_of = OF_SHAPES[name]
+    assert cell.do(session, *request_of(bound + 1)).code == code
+    assert len(cell.machine.tree) == 1
+    assert not cell.machine.locks.by_path
+    assert cell.do(session, *request_of(bound)).code == codes.OK
+    assert len(cell.machine.tree) > 1
 
 
 def test_sessions_are_bounded(cell, monkeypatch):

@@ -6,7 +6,6 @@ Members with different programs, or versions of msgspec, may take different ways
 import random
 import struct
 import tracemalloc
-from dataclasses import astuple as fields_of
 from typing import get_args
 
 import msgpack
@@ -16,8 +15,9 @@ from msgspec.structs import astuple
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.native.reads import read_request
-from coordsvc.state import foreign, parsing, plain, quick, versions
+from coordsvc.state import foreign, parsing, plain, plain_commands, versions
 from coordsvc.state.acl import IDENTITIES_MAX
+from coordsvc.state.commands import Transaction
 from coordsvc_client.wire.framing import decode
 
 SET = [ops.SET, "/a", b"x", -1, []]
@@ -38,6 +38,7 @@ SENT = [
     [ops.ACQUIRE, 5, 3, "/a", True, False, 9, "note"],
     [ops.ACQUIRE, 5, 3, "/a", True, False, 9, "🔒" * plain.NOTE_LENGTH_MAX],
     [ops.RELEASE, 5, 3, "/a", 7],
+    [ops.PUT, 5, 3, "/a", b"x", False, [["/l", 7]]],
     [ops.CREATE, 5, 3, "/a", b"x", ops.PERSISTENT, True, False, 0, [["/l", 7]]],
     [ops.SET, 5, 3, "/a", b"x", 0, [["/l", 7]]],
     [ops.DELETE, 5, 3, "/a", 2**63 - 1, False, [["/l", 7]]],
@@ -130,14 +131,8 @@ def test_what_is_not_plain_is_left_to_the_parser(request_):
     assert read(plain.read_entry, msgpack.packb([9, request_])) is None
 
 
-def test_a_check_has_the_fields_of_its_command():
-    assert quick._CHECKS.keys() == set(get_args(plain.Check))
-    request = [ops.TXN, 5, 3, CHECKS, [], []]
-    found = plain.read_mutation(msgpack.packb(request)).conditions
-    parsed = parsing.parse(request, internal=False).conditions
-    assert [(quick._CHECKS[type(each)], astuple(each)) for each in found] == [
-        (type(each), fields_of(each)) for each in parsed
-    ]
+def test_every_check_has_a_command():
+    assert plain_commands.CHECKS.keys() == set(get_args(plain.Check))
 
 
 def test_all_that_a_client_sends_is_of_the_first_version():
@@ -189,15 +184,22 @@ def taken_by(reader, values):
     return taken
 
 
+def parsed(request):
+    if request[0] == ops.MULTI:
+        return Transaction([], foreign.parse(request, internal=False).steps, [])
+    return parsing.parse(request, internal=False)
+
+
 def test_the_parser_reads_the_same_from_whatever_entry_is_plain():
     for data, found in taken_by(plain.read_entry, [[9, each] for each in SENT + ONLY_LOGGED]):
         if found[1].floor > found[1].serial:
             continue
         session, _, _, request = parsing.read_entry(data)
         assert repr(as_sent(found)) == repr([session, request]), data  # True is not 1
+        operation = found[1]
         if request[0] == ops.AS:
-            request = foreign.sender_of(request)[1]
-        (foreign.parse if request[0] == ops.MULTI else parsing.parse)(request, internal=False)
+            request, operation = foreign.sender_of(request)[1], operation.operation
+        assert repr(plain_commands.command_of(operation)) == repr(parsed(request)), data
 
 
 def test_whatever_mutation_is_plain_is_valid():

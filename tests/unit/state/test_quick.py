@@ -153,12 +153,22 @@ COMPARING = [
     for write in writes_of("/a/b", [])
     for step in checked(check, write)
 ]
+SEVERAL = [
+    step
+    for one in writes_of("/a/b", [])
+    for two in (*writes_of("/a/b", [])[::2], *CHECKS)
+    for step in (
+        (ops.MULTI, [one, two]),
+        (ops.AS, USER, (ops.TXN, [(ops.CHECK_EXISTS, "/a/b", True)], [one, two], [two, one])),
+    )
+]
 
 
 @st.composite
 def lives(draw):
     """Steps, mostly of one kind."""
     mixed = [[*COMMON, *COMMON, *RARE], [*COMMON, *RARE], [*GUARDING, *RULING, *RARE]]
+    mixed.append([*SEVERAL, *RULING, *RULING])
     usual = draw(st.sampled_from([*mixed, LOCKING, LIVING, GUARDING, RULING, COMPARING]))
     steps = st.tuples(
         st.sampled_from([1, 1, 1, 2]),
@@ -335,9 +345,10 @@ def test_a_check_takes_the_right_to_read(step, reader):
     assert life(steps, short=True) == life(steps, short=False)
 
 
-def test_a_floor_above_its_serial_is_malformed_on_either_way():
+@pytest.mark.parametrize("version", [versions.OLDEST, versions.NEWEST])
+def test_a_floor_above_its_serial_is_malformed_on_either_way(version):
     data = msgpack.packb([1, [ops.PUT, 20, 21, "/a", b"", False, []]])
-    assert answered().apply(10, 10, data).code == codes.MALFORMED
+    assert answered(version=version).apply(10, 10, data).code == codes.MALFORMED
 
 
 CYCLE = [
@@ -384,6 +395,35 @@ def test_they_are_taken_with_versions_guards_conditions_and_users_too(monkeypatc
     for index, request in enumerate(PARTICULAR, FIRST):
         data = entry(index, 1, (ops.AS, who, request) if who else request)
         assert machine.apply(index, 10, data).code == codes.OK
+
+
+@pytest.mark.parametrize(
+    ("step", "code"),
+    [
+        ((ops.SET, "/a", b"", 7, []), codes.BAD_VERSION),
+        ((ops.ACQUIRE, "/a", False, True, 0, ""), codes.OK),
+        ((ops.PUT, "/b/c", b"", True, []), codes.OK),
+        ((ops.TXN, [HOLDS], [SET, SET], [SET]), codes.OK),
+        ((ops.AS, USER, (ops.MULTI, [SET, SET])), codes.OK),
+    ],
+)
+def test_what_is_plain_is_not_decoded_again_on_the_general_way(monkeypatch, step, code):
+    machine = answered(version=versions.NEWEST)
+    machine.apply(10, 10, entry(10, 1, (ops.PUT, "/a", b"", False, [])))
+    machine.apply(11, 10, entry(11, 2, (ops.ACQUIRE, "/a", False, True, 0, "")))
+    monkeypatch.setattr("coordsvc.state.machine.read_entry", None)
+    assert machine.apply(12, 10, entry(12, 1, step)).code == code
+
+
+@pytest.mark.parametrize("step", [*ASKING, (ops.RELEASE, "/a", 1), (ops.MULTI, [SET, SET])])
+@pytest.mark.parametrize("who", [None, [], STRANGER])
+def test_the_service_itself_is_served_alike(step, who):
+    steps = [
+        *BEGINNING,
+        (1, (ops.SET_ACL, "/a", [[31, *USER[1]]], -1), 0),
+        (0, step if who is None else (ops.AS, who, step), 0),
+    ]
+    assert life(steps, short=True) == life(steps, short=False)
 
 
 @pytest.mark.parametrize("unsharded_max", [2, 100])
