@@ -69,6 +69,7 @@ TOLD_PER_ENTRY_MAX: Final = 100_000  # times that one entry's events are told: a
 OUTBOX_BYTES_MAX: Final = 8 * MIB  # unsent bytes of one connection before its watches are cut
 ANSWER_BYTES_PER_TURN_MAX: Final = 256 * KIB  # for one ZooKeeper client: names take long to list
 LONG_ANSWER_BYTES_PER_TURN_MAX: Final = 512 * KIB  # for all clients of one language: up to 10 ms
+BACKLOG_BYTES_PER_TURN_MAX: Final = 128 * KIB  # of ZooKeeper requests that piled up: 500 small ones
 LISTINGS_BYTES_MAX: Final = 16 * MIB  # of names that are kept packed for ZooKeeper clients
 LOOKS_MAX: Final = 50_000  # at locks, sessions and past events, for one connection at once
 

@@ -51,6 +51,16 @@ class Crowd:
         """Forget what waits of a connection that is gone."""
         self.waiting.pop(talk, None)
 
+    def let_pass(self, room: int, go_on: Callable[[], None]) -> None:
+        """Call `go_on` with `room` at least, which nobody else gets.
+
+        For who has had its wait in another queue: it could be sent to and fro for ever.
+        """
+        before = self.room
+        self.room = max(before, room)
+        go_on()
+        self.room = min(self.room, before)
+
     def go_on(self) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""
         self.room, waiting = self._share, self.waiting

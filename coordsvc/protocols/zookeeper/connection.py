@@ -18,6 +18,7 @@ from coordsvc.protocols.zookeeper.hall import Answering, ZooKeeperHall
 from coordsvc.protocols.zookeeper.line import Line
 from coordsvc.protocols.zookeeper.operators.facts import ConnectionFacts
 from coordsvc.protocols.zookeeper.operators.meter import Tally
+from coordsvc.protocols.zookeeper.throttle import TURN_BYTES
 from coordsvc.protocols.zookeeper.watching import may_hear, path_told
 from coordsvc.replica.ports import Client
 from coordsvc.state.acl import Who
@@ -29,7 +30,7 @@ OPEN: Final = 2
 CLOSED: Final = 3
 
 THROTTLED_BYTES_MAX: Final = 64 * limits.KIB
-"""Held of a connection whose writes wait, as those of thousands may: the rest stays unread."""
+"""Held of a connection that waits for its turn, as thousands may: the rest stays unread."""
 OVERFLOW_BYTES_MAX: Final = 256 * limits.KIB
 """Of events behind a full outbox: a client on a slow link fills that with its own long answers."""
 
@@ -82,9 +83,11 @@ class Connection(Client, Answering):
     @property
     def clogged(self) -> bool:
         """Whether so much waits here that no more should be read for now."""
-        held = self._held_bytes
+        held, hall = self._held_bytes, self._hall
         return held > THROTTLED_BYTES_MAX and (
-            held > limits.FRAME_BYTES_MAX or self in self._hall.throttle.waiting
+            held > limits.FRAME_BYTES_MAX
+            or self in hall.throttle.waiting
+            or self in hall.backlogs.waiting
         )
 
     def is_silent(self, now: Millis) -> bool:
@@ -98,8 +101,8 @@ class Connection(Client, Answering):
             self._replica.touch(self.session, self._heard_at)
 
     def take_turn(self) -> None:
-        """Begin writes that were throttled. The runtime is to look at it: it may be read again."""
-        self.go_on()
+        """Go on after a wait in a queue. The runtime is to look at it: it may be read again."""
+        self._hall.backlogs.let_pass(TURN_BYTES, self.go_on)
         if not self._dirty:
             self._dirty = True
             self._hall.dirty.append(self)
@@ -112,10 +115,9 @@ class Connection(Client, Answering):
 
     def lost(self) -> None:
         """The connection is gone."""
-        self._stage = CLOSED
         self._hall.crowd.leave(self)
-        self._hall.throttle.leave(self, self._line.abandon())
-        self._replica.disconnect(self)
+        self._hall.backlogs.leave(self)
+        self._end()
 
     # ------------------------------------------------------------------ what is unsent, or waits
 
@@ -151,12 +153,15 @@ class Connection(Client, Answering):
 
     def _close(self) -> None:
         if self._stage != CLOSED:
-            self._stage = CLOSED
-            self._hall.throttle.leave(self, self._line.abandon())
-            self._held.clear()
-            self._held_bytes = 0
-            self._replica.disconnect(self)
+            self._end()
             self._send(b"")  # so that the runtime looks at it
+
+    def _end(self) -> None:
+        self._stage = CLOSED
+        self._hall.throttle.leave(self, self._line.abandon())
+        self._held.clear()  # a survey that waits keeps this object, for as long as it takes
+        self._held_bytes = 0
+        self._replica.disconnect(self)
 
     # ------------------------------------------------------------------ from the replica
 

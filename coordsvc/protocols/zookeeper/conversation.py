@@ -17,7 +17,7 @@ from coordsvc.protocols.zookeeper import jute, numbers, readonly, surveys
 from coordsvc.protocols.zookeeper.answers import ANSWERED, failure, reply
 from coordsvc.protocols.zookeeper.connecting import Welcome
 from coordsvc.protocols.zookeeper.connection import ATTACHING, CLOSED, CONNECTING, OPEN, Connection
-from coordsvc.protocols.zookeeper.crowding import waits_for_room
+from coordsvc.protocols.zookeeper.crowding import REQUEST_BYTES, waits_for_room, waits_with_backlog
 from coordsvc.protocols.zookeeper.hall import ZooKeeperHall, error_of
 from coordsvc.protocols.zookeeper.identification import Identification
 from coordsvc.protocols.zookeeper.jute import HEADER, JuteError, Reader
@@ -76,6 +76,11 @@ class ZooKeeperConversation(Connection):
                 self.vouch()
             self._advance()
             self._take_held()
+
+    def lost(self) -> None:
+        """The connection is gone, and with it a frame that was begun."""
+        super().lost()
+        self._splitter = FrameSplitter(self._hall.frame_bytes_max)
 
     # ------------------------------------------------------------------ from the client
 
@@ -150,10 +155,13 @@ class ZooKeeperConversation(Connection):
             self._hold(frame)
 
     def _take_held(self) -> None:
-        held = self._held
+        held, hall = self._held, self._hall
         while held and not (self._line.is_full or self._is_stuffed):
+            if waits_with_backlog(hall, self, len(held), self._held_bytes):
+                return
             frame = held.popleft()
             self._held_bytes -= len(frame)
+            hall.backlogs.room -= REQUEST_BYTES + len(frame)
             if not self._look_at(frame):
                 held.appendleft(frame)
                 self._held_bytes += len(frame)
@@ -209,6 +217,7 @@ class ZooKeeperConversation(Connection):
         if op in surveys.SURVEYS:
             self._wait_for(surveys.begin(self._hall, self, frame, self.who, self.session))
             self.unsent_bytes += surveys.SHORT_BYTES
+            self._hall.backlogs.room -= surveys.SHORT_BYTES
         elif op in ANSWERED:
             answer = self._answers.answer(xid, op, frame, self.who, self)
             self._send(answer)
@@ -284,12 +293,16 @@ class ZooKeeperConversation(Connection):
 
         It waits while too much is unsent, unless a write behind it is under way.
         """
-        line = self._line
+        line, hall = self._line, self._hall
         while line.waiting:
             head = line.waiting[0]
             if type(head) is Write or (type(head) is Later and not head.decided):
                 return
-            if not line.writes and (self._is_stuffed or waits_for_room(self._hall, self, head)):
+            if not line.writes and (
+                self._is_stuffed
+                or waits_for_room(hall, self, head)
+                or waits_with_backlog(hall, self, len(line.waiting), line.ahead_bytes)
+            ):
                 return
             if line.writes and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long
                 self._close()
@@ -297,6 +310,7 @@ class ZooKeeperConversation(Connection):
             line.waiting.popleft()
             if type(head) is bytes:
                 line.ahead_bytes -= len(head)
+                hall.backlogs.room -= REQUEST_BYTES + len(head)
                 xid, op = HEADER.unpack_from(head)
                 answer = self._answers.answer(xid, op, head, self.who, self)
                 line.forced_bytes += len(answer) if line.writes else 0
@@ -307,7 +321,7 @@ class ZooKeeperConversation(Connection):
             else:
                 assert type(head) is Later
                 line.laters -= 1
-                self._send(head.frame(self._hall))
+                self._send(head.frame(hall))
         if held := len(self._held):
             self._take_held()
             self._replica.machine.tree.effort += held - len(self._held)

@@ -1,7 +1,12 @@
-"""Which reads have long answers, and wait when many ask at once (`protocols/crowd.py`)."""
+"""What waits when many have it at once (`protocols/crowd.py`): long answers, and backlogs.
+
+A backlog is what has piled up behind a sync, a survey or a write. To pile up costs next to nothing,
+so the intake has not slowed it down; and one answer of the leader sets hundreds of them free.
+"""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, Protocol
 
 from coordsvc.base import limits
@@ -14,6 +19,10 @@ from coordsvc.state.node_table import NodeTable
 
 SHORT_BYTES: Final = 4 * limits.KIB
 """No more data than this does not wait for long answers."""
+REQUEST_BYTES: Final = 256
+"""What it weighs to take up a request of a backlog, beside its length."""
+BACKLOG_BYTES: Final = 2 * limits.KIB
+"""A backlog that weighs no more does not wait for others: a sync and a few reads."""
 _OF_A_NODE: Final = frozenset({numbers.GET_DATA, numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 
 
@@ -22,6 +31,9 @@ class Resuming(Asker, Protocol):
 
     def go_on(self) -> None:
         """Take it up again."""
+
+    def take_turn(self) -> None:
+        """The same, for who may not have been read meanwhile."""
 
 
 def waits_for_room(hall: ZooKeeperHall, talk: Resuming, request: object) -> bool:
@@ -32,7 +44,17 @@ def waits_for_room(hall: ZooKeeperHall, talk: Resuming, request: object) -> bool
     if not _is_long(request, hall.replica.machine.tree.nodes):
         return False
     if talk not in crowd.waiting:
-        crowd.wait(talk, talk.go_on)
+        crowd.wait(talk, partial(hall.backlogs.let_pass, 1, talk.go_on))
+    return True
+
+
+def waits_with_backlog(hall: ZooKeeperHall, talk: Resuming, count: int, size: int) -> bool:
+    """Tell whether `count` requests of `size` bytes in all wait; `talk` is had to go on then."""
+    backlogs = hall.backlogs
+    if backlogs.room > 0 or count * REQUEST_BYTES + size <= BACKLOG_BYTES:
+        return False
+    if talk not in backlogs.waiting:
+        backlogs.wait(talk, talk.take_turn)
     return True
 
 

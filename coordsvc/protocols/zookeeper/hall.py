@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis
 from coordsvc.base.vocabulary import codes
 from coordsvc.protocols.crowd import Crowd
@@ -29,6 +30,10 @@ class Answering(Talk, Protocol):
         """Take up what has waited for that to be sent."""
 
 
+def _backlogs() -> Crowd:
+    return Crowd(limits.BACKLOG_BYTES_PER_TURN_MAX)
+
+
 @dataclass(slots=True)
 class ZooKeeperHall:
     """Settings and parts that every conversation needs."""
@@ -42,6 +47,8 @@ class ZooKeeperHall:
     """Reads that look at much; the runtime has them go on for a while in each turn."""
     crowd: Crowd = field(default_factory=Crowd, kw_only=True)
     """Long answers that wait; the runtime has a share of them made in each turn."""
+    backlogs: Crowd = field(default_factory=_backlogs, kw_only=True)
+    """Connections at which requests have piled up; they too get a share of each turn."""
     throttle: Throttle = field(default_factory=Throttle, kw_only=True)
     """Writes that wait; the runtime has them begun as others are decided."""
     listings: Listings = field(default_factory=Listings, kw_only=True)

@@ -57,7 +57,7 @@ class ClientPort:
         """Prepare; `per_host_max` is how many connections one address may have, 0: any number."""
         self.hall = hall
         self.zookeeper = zookeeper
-        self._crowds = hall.crowd, zookeeper.crowd
+        self._crowds = hall.crowd, zookeeper.crowd, zookeeper.backlogs
         self.driver = driver
         self.words: Callable[[str], bytes | None] = lambda _word: None
         """Return what an operator's word of four letters is answered; None: it is no such word."""
@@ -145,7 +145,13 @@ class ClientPort:
         told = self._tell() if self.hall.told or self.zookeeper.told else []
         if others or told:
             self._go_on([*others, *told])
-        if self.zookeeper.dirty or self.zookeeper.surveys or self.zookeeper.crowd.waiting:
+        zookeeper = self.zookeeper
+        if (
+            zookeeper.dirty
+            or zookeeper.surveys
+            or zookeeper.crowd.waiting
+            or zookeeper.backlogs.waiting
+        ):
             self.driver.schedule()
 
     def _go_on(self, flushed: list[Answering]) -> None:
@@ -158,7 +164,9 @@ class ClientPort:
     def owes(self) -> bool:
         """Whether `flush` would send anything."""
         hall, others = self.hall, self.zookeeper
-        later = others.surveys or hall.crowd.waiting or others.crowd.waiting
+        later = (
+            others.surveys or hall.crowd.waiting or others.crowd.waiting or others.backlogs.waiting
+        )
         return bool(hall.dirty or hall.told or others.dirty or others.told or later)
 
     def _tell(self) -> list[Answering]:

@@ -1,5 +1,7 @@
 from functools import partial
 
+import pytest
+
 from coordsvc.protocols.crowd import Crowd
 
 
@@ -39,3 +41,18 @@ def test_who_asks_much_keeps_no_other_waiting():
 
 def test_answers_that_nobody_wants_are_bounded_too():
     assert len(made_by_turn(Crowd(10_000), [("gone", 0)] * 1_000)) > 10
+
+
+@pytest.mark.parametrize(
+    ("before", "seen", "after"), [(-5, 100, -5), (20, 100, 20), (500, 500, 470)]
+)
+def test_room_that_is_lent_is_for_nobody_else(before, seen, after):
+    crowd = Crowd()
+    crowd.room = before
+
+    def go_on():
+        assert crowd.room == seen
+        crowd.room -= 30
+
+    crowd.let_pass(100, go_on)
+    assert crowd.room == after

@@ -78,8 +78,10 @@ class Guest:
         while self.house.hall.surveys:
             go_on(self.house.hall.surveys)
             self.house.turn()
-        while self.house.hall.crowd.room <= 0:
-            self.house.hall.crowd.go_on()
+        crowds = self.house.hall.crowd, self.house.hall.backlogs
+        while full := [crowd for crowd in crowds if crowd.room <= 0]:
+            for crowd in full:
+                crowd.go_on()
             self.house.turn()
         self.house.hall.dirty.clear()
         if self.talk.told:

@@ -5,8 +5,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coordsvc.base import limits
+from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.zookeeper import numbers, records, throttle
 from coordsvc.protocols.zookeeper.connection import THROTTLED_BYTES_MAX
+from coordsvc.protocols.zookeeper.jute import pack_string
 from coordsvc.protocols.zookeeper.throttle import PASSING_BYTES, Throttle
 from coordsvc.replica.desk import TOUCH_MS
 from coordsvc.replica.waiting import SMALL_BYTES
@@ -39,13 +41,13 @@ def begun(guests):
 def turn(house):
     house.turn()
     house.hall.throttle.go_on(house.now)
+    if house.hall.backlogs.room <= 0:
+        house.hall.backlogs.go_on()
 
 
 def drain(house):
     for _ in range(200):
-        if house.hall.throttle.waiting:
-            turn(house)
-    house.turn()
+        turn(house)
 
 
 def versions(guest):
@@ -162,20 +164,25 @@ def test_who_waits_with_much_is_not_read_and_keeps_its_session(house, guests):
     assert touched == [guests[2].session] * 2
 
 
-STEPS = ["long", "long", "long", "short", "read", "turn", "decide", "stall", "garble", "lose"]
+STEPS = [*["long"] * 3, "short", "read", "sync", "turn", "decide", "stall", "garble", "lose"]
 
 
 @given(
-    steps=st.lists(st.tuples(st.integers(0, 2), st.sampled_from(STEPS)), min_size=10, max_size=99)
+    steps=st.lists(st.tuples(st.integers(0, 2), st.sampled_from(STEPS)), min_size=10, max_size=99),
+    share=st.sampled_from([1, limits.BACKLOG_BYTES_PER_TURN_MAX]),
 )
-def test_whatever_happens_all_are_answered_in_order_and_the_room_comes_back(make_house, steps):
+def test_whatever_happens_all_are_answered_in_order_and_the_room_comes_back(
+    make_house, steps, share
+):
     house = make_house()
     guests = three_with_room_for_one_write(house)
+    house.hall.backlogs = Crowd(share)
     asked = {guest: [] for guest in guests}
     do = {
         "long": lambda guest: asked[guest].append(write(guest)),
         "short": lambda guest: asked[guest].append(write(guest, 1)),
         "read": lambda guest: asked[guest].append(guest.send(numbers.EXISTS, READ)),
+        "sync": lambda guest: asked[guest].append(guest.send(numbers.SYNC, pack_string("/"))),
         "turn": lambda _: turn(house),
         "decide": lambda _: house.turn(),
         "stall": lambda guest: guest.talk.congested(True),

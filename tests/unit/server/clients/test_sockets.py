@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import ssl
 from collections import deque
+from operator import attrgetter
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPIDLE
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -27,6 +28,7 @@ class FakeHall:
         self.told = deque()
         self.surveys = deque()
         self.crowd = Crowd()
+        self.backlogs = Crowd()
         self.missed = Missed()
         self.throttle = Throttle()
 
@@ -396,9 +398,9 @@ async def test_what_other_connections_have_to_send_waits_for_the_turn(port):
     two.close()
 
 
-@pytest.mark.parametrize("language", ["hall", "zookeeper"])
-async def test_long_answers_that_wait_are_made_a_share_a_turn_until_they_are_done(port, language):
-    crowd, made = getattr(port, language).crowd, []
+@pytest.mark.parametrize("which", ["hall.crowd", "zookeeper.crowd", "zookeeper.backlogs"])
+async def test_long_answers_that_wait_are_made_a_share_a_turn_until_they_are_done(port, which):
+    crowd, made = attrgetter(which)(port), []
 
     def answer():
         made.append(None)
@@ -415,8 +417,9 @@ async def test_long_answers_that_wait_are_made_a_share_a_turn_until_they_are_don
             await asyncio.sleep(0)
 
 
-async def test_a_zookeeper_client_that_finds_no_room_when_it_goes_on_gets_a_turn(port):
-    crowd, answered = port.zookeeper.crowd, asyncio.Event()
+@pytest.mark.parametrize("which", ["crowd", "backlogs"])
+async def test_a_zookeeper_client_that_finds_no_room_when_it_goes_on_gets_a_turn(port, which):
+    crowd, answered = getattr(port.zookeeper, which), asyncio.Event()
 
     class Talk:
         unsent_bytes, clogged = 0, False
