@@ -21,6 +21,7 @@ ASK_AGAIN_MS: Final = 1_000  # a confirmation not answered for so long is asked 
 SLOW_ASK_AGAIN_MS: Final = 10_000  # the same once an answer that seemed lost was only late
 READ_PATIENCE_MS: Final = 5_000  # a read waits so long for this replica to catch up
 ANSWER_MS: Final = 200  # within which a leader that is well is heard and has answered a round
+READS_PER_TURN_MAX: Final = 2_048  # some 5 ms; one write, or a new leader, may set a million free
 GREETINGS_PER_TURN_MAX: Final = 64  # each lets in a client, and all it has sent behind that
 
 Waiting: TypeAlias = tuple[Client, int, object]
@@ -60,7 +61,7 @@ class ReadQueue:
         """Groups confirmed at an index not yet applied, and single reads that ask for a revision.
         Thousands may wait: it is walked only when one is ripe."""
         self._ripe_at: Index = 0
-        """The least index in `behind`, unless that is empty."""
+        """No index in `behind` is lower; unless `serve` has stopped short, it is the least."""
         self.doubt_from: Millis = -1
         """When the first round was asked for that no answer speaks of yet; -1: there is none."""
         self.told_from: Millis = -1
@@ -145,7 +146,10 @@ class ReadQueue:
             over = frozenset(lapsed)
             refused = [read for read in reads if read[0].session in over]
             reads = [read for read in reads if read[0].session not in over]
-        if reads:
+        if len(reads) > READS_PER_TURN_MAX:  # `serve` stops only between groups
+            for at in range(0, len(reads), READS_PER_TURN_MAX):
+                self._wait(index, give_up, reads[at : at + READS_PER_TURN_MAX])
+        elif reads:
             self._wait(index, give_up, reads)
         return refused
 
@@ -200,29 +204,36 @@ class ReadQueue:
         return unheard_ms if self._trust_until <= now else unheard_ms // 2
 
     def serve(self, applied: Index) -> None:
-        """Serve what the state is new enough for; greetings beyond a turn's share stay ripe."""
+        """Serve what the state is new enough for; what is beyond a turn's share stays ripe."""
         if not self.behind or self._ripe_at > applied:
             return
         self._drop_gone()
-        ripe = [group for group in self.behind if group[0] <= applied]
-        if len(ripe) == len(self.behind):
-            self.behind.clear()
-        else:
-            self._keep([group for group in self.behind if group[0] > applied])
-        room, left = GREETINGS_PER_TURN_MAX, 0
-        for index, give_up, reads in ripe:
+        behind = self.behind
+        kept: list[Group] = []
+        room, greetings = READS_PER_TURN_MAX, GREETINGS_PER_TURN_MAX
+        while behind and room > 0:
+            group = behind.popleft()
+            index, give_up, reads = group
+            if index > applied:
+                kept.append(group)
+                continue
             later: list[Waiting] = []
             for client, serial, read in reads:
                 if serial == 0 and not client.session:  # a greeting
-                    room -= 1
-                    if room < 0:
+                    greetings -= 1
+                    if greetings < 0:
                         later.append((client, serial, read))
                         continue
+                room -= 1
                 client.serve(read)
-            if later:  # ahead of what is not ripe yet: that came after them
-                self._ripe_at = min(index, self._ripe_at) if self.behind else index
-                self.behind.insert(left, (index, give_up, later))
-                left += 1
+            if later:
+                kept.append((index, give_up, later))
+        if behind:
+            self._ripe_at = 0  # the rest was not looked at
+        elif kept:
+            self._ripe_at = min([group[0] for group in kept])
+        if kept:
+            behind.extendleft(reversed(kept))
 
     def give_up(self, now: Millis) -> list[Waiting]:
         """Return, and forget, the reads whose revision did not come in time."""

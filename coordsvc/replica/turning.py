@@ -172,7 +172,7 @@ class Turning:
         """Apply what is decided and answer who waits for it.
 
         Returns whether another turn is wanted at once: what was gathering, or came behind a
-        greeting, greetings for which there was no room, a tick that is late, or a snapshot.
+        greeting, reads for which there was no room, a tick that is late, or a snapshot.
         """
         if not self.health.halted:
             machine, compaction = self.machine, self.snapshots.compaction

@@ -8,6 +8,7 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.replica.reads import (
     ASK_AGAIN_MS,
     GREETINGS_PER_TURN_MAX,
+    READS_PER_TURN_MAX,
     ReadQueue,
     is_served_at_once,
 )
@@ -319,6 +320,43 @@ def test_greetings_take_turns_in_their_order_and_other_reads_pass_them():
         queue.serve(7)
         assert (stranger.served, known.served) == (list(range(due)), list(range(count)))
     assert not queue.behind
+
+
+@pytest.mark.parametrize("confirmed", [True, False], ids=["in one round", "each by itself"])
+def test_a_turn_serves_a_share_of_the_reads_that_are_set_free_together(confirmed):
+    queue, reader, early = ReadQueue(), Reader(), Reader()
+    count = 2 * READS_PER_TURN_MAX + 1
+    queue.add_behind(early, 1, "too early", 9, 100)
+    for number in range(count):
+        if confirmed:
+            queue.add(reader, 1, number)
+        else:
+            queue.add_behind(reader, 1, number, 7, 100)
+    queue.confirmed(queue.ask(0)[0], 7, lapsed=[], give_up=100)
+    for due in (READS_PER_TURN_MAX, 2 * READS_PER_TURN_MAX, count):
+        assert queue.are_ripe(7)
+        queue.serve(7)
+        assert reader.served == list(range(due))
+    assert (queue.are_ripe(8), queue.are_ripe(9), early.served) == (False, True, [])
+
+
+def test_what_was_passed_over_keeps_its_place_before_what_found_no_room():
+    queue, reader = ReadQueue(), Reader()
+    queue.add_behind(reader, 1, "first", 9, 100)
+    for number in range(READS_PER_TURN_MAX + 1):
+        queue.add_behind(reader, 1, number, 7, 100)
+    queue.serve(7)
+    queue.serve(9)
+    assert reader.served[-2:] == ["first", READS_PER_TURN_MAX]
+
+
+def test_greetings_that_wait_take_nothing_from_that_share():
+    queue, stranger, known = ReadQueue(), Reader(0), Reader(5)
+    for number in range(2 * READS_PER_TURN_MAX):
+        queue.add_behind(stranger, 0, number, 7, 100)
+    queue.add_behind(known, 1, "a", 7, 100)
+    queue.serve(7)
+    assert known.served == ["a"]
 
 
 def test_greetings_that_were_left_are_not_passed_by_those_of_a_later_round():
