@@ -157,7 +157,9 @@ class ZooKeeperConversation(Connection):
     def _take_held(self) -> None:
         held, hall = self._held, self._hall
         while held and not (self._line.is_full or self._is_stuffed):
-            if waits_with_backlog(hall, self, len(held), self._held_bytes):
+            if hall.backlogs.room <= 0 and waits_with_backlog(
+                hall, self, len(held), self._held_bytes
+            ):
                 return
             frame = held.popleft()
             self._held_bytes -= len(frame)
@@ -301,7 +303,10 @@ class ZooKeeperConversation(Connection):
             if not line.writes and (
                 self._is_stuffed
                 or waits_for_room(hall, self, head)
-                or waits_with_backlog(hall, self, len(line.waiting), line.ahead_bytes)
+                or (
+                    hall.backlogs.room <= 0
+                    and waits_with_backlog(hall, self, len(line.waiting), line.ahead_bytes)
+                )
             ):
                 return
             if line.writes and line.forced_bytes > limits.OUTBOX_BYTES_MAX:  # others made them long

@@ -49,9 +49,12 @@ def waits_for_room(hall: ZooKeeperHall, talk: Resuming, request: object) -> bool
 
 
 def waits_with_backlog(hall: ZooKeeperHall, talk: Resuming, count: int, size: int) -> bool:
-    """Tell whether `count` requests of `size` bytes in all wait; `talk` is had to go on then."""
+    """Tell, where backlogs have no room, whether `count` requests of `size` bytes in all wait.
+
+    `talk` is had to go on then.
+    """
     backlogs = hall.backlogs
-    if backlogs.room > 0 or count * REQUEST_BYTES + size <= BACKLOG_BYTES:
+    if count * REQUEST_BYTES + size <= BACKLOG_BYTES:
         return False
     if talk not in backlogs.waiting:
         backlogs.wait(talk, talk.take_turn)
