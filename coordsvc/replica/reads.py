@@ -243,7 +243,7 @@ class ReadQueue:
         return [read for group in over for read in group[2]]
 
     def forget(self, client: Client) -> None:
-        """The client is gone; nobody wants its answers."""
+        """The client is gone; nobody wants its answers. While many are served it may get some."""
         self._gone[client] = None
 
     def _wait(self, index: Index, give_up: Millis, reads: list[Waiting]) -> None:
@@ -263,6 +263,8 @@ class ReadQueue:
         self._patient = [read for read in self._patient if read[0] not in gone]
         for token, (asked_at, reads, told) in self._asked.items():
             self._asked[token] = (asked_at, [read for read in reads if read[0] not in gone], told)
+        if not self._ripe_at:  # `serve` is at it, turn by turn: in each this would take far longer
+            return
         self.behind = deque(
             (index, give_up, [read for read in reads if read[0] not in gone])
             for index, give_up, reads in self.behind

@@ -163,11 +163,11 @@ class ZooKeeperConversation(Connection):
                 return
             frame = held.popleft()
             self._held_bytes -= len(frame)
-            hall.backlogs.room -= REQUEST_BYTES + len(frame)
             if not self._look_at(frame):
                 held.appendleft(frame)
                 self._held_bytes += len(frame)
                 return
+            hall.backlogs.room -= REQUEST_BYTES + len(frame)
 
     def _look_at(self, frame: bytes) -> bool:
         """Take a request up; False if the line must be empty before, or its answer has no room."""

@@ -23,6 +23,10 @@ REQUEST_BYTES: Final = 256
 """What it weighs to take up a request of a backlog, beside its length."""
 BACKLOG_BYTES: Final = 2 * limits.KIB
 """A backlog that weighs no more does not wait for others: a sync and a few reads."""
+LIGHT_BYTES: Final = 32 * limits.KIB
+"""Of some hundred requests: these would wait for a whole round of those that have thousands."""
+OVERDRAFT_BYTES: Final = limits.BACKLOG_BYTES_PER_TURN_MAX
+"""So much they may take beyond the share of a turn."""
 _OF_A_NODE: Final = frozenset({numbers.GET_DATA, numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 
 
@@ -54,7 +58,8 @@ def waits_with_backlog(hall: ZooKeeperHall, talk: Resuming, count: int, size: in
     `talk` is had to go on then.
     """
     backlogs = hall.backlogs
-    if count * REQUEST_BYTES + size <= BACKLOG_BYTES:
+    weight = count * REQUEST_BYTES + size
+    if weight <= BACKLOG_BYTES or (weight <= LIGHT_BYTES and backlogs.room > -OVERDRAFT_BYTES):
         return False
     if talk not in backlogs.waiting:
         backlogs.wait(talk, talk.take_turn)

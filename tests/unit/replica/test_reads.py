@@ -350,6 +350,23 @@ def test_what_was_passed_over_keeps_its_place_before_what_found_no_room():
     assert reader.served[-2:] == ["first", READS_PER_TURN_MAX]
 
 
+def test_who_goes_while_many_are_served_does_not_have_all_of_them_looked_at_in_each_turn():
+    looks = []
+
+    class Counted(Reader):
+        def __hash__(self):
+            looks.append(None)
+            return id(self)
+
+    queue, reader = ReadQueue(), Counted()
+    for number in range(5 * READS_PER_TURN_MAX):
+        queue.add_behind(reader, 1, number, 7, 100)
+    while queue.are_ripe(7):
+        queue.serve(7)
+        queue.forget(Reader())
+    assert (len(reader.served), len(looks)) == (5 * READS_PER_TURN_MAX, 0)
+
+
 def test_greetings_that_wait_take_nothing_from_that_share():
     queue, stranger, known = ReadQueue(), Reader(0), Reader(5)
     for number in range(2 * READS_PER_TURN_MAX):

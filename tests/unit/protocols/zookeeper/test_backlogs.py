@@ -8,7 +8,7 @@ from coordsvc.base import limits
 from coordsvc.protocols.crowd import FEW
 from coordsvc.protocols.zookeeper import numbers, records, surveys
 from coordsvc.protocols.zookeeper.connection import THROTTLED_BYTES_MAX
-from coordsvc.protocols.zookeeper.crowding import REQUEST_BYTES, SHORT_BYTES
+from coordsvc.protocols.zookeeper.crowding import OVERDRAFT_BYTES, REQUEST_BYTES, SHORT_BYTES
 from coordsvc.protocols.zookeeper.jute import pack_frame, pack_string
 from tests.unit.protocols.zookeeper.conftest import Answer
 
@@ -67,20 +67,36 @@ def test_a_turn_takes_up_a_share_of_them_and_all_are_answered_in_order(
         answered = [before + now for before, now in zip(answered, sent, strict=True)]
         counts.append(sum(map(len, sent)))
         assert len(counts) < 100
-    # What was left of the last share, the next one, and the ends that are too short to wait.
-    assert max(counts) <= 2 * (share + len(guests))
+    # What was left of the last share and the next one, with the light ends of those who had them.
+    assert max(counts) <= 3 * share + 2 * len(guests)
 
 
 def test_a_few_behind_a_sync_wait_for_nobody(house, guests):
-    house.hall.backlogs.room = 0
+    house.hall.backlogs.room = -OVERDRAFT_BYTES
     few, many = send(guests[0], SYNC, *[EXISTS] * 5), send(guests[1], SYNC, *[EXISTS] * 10)
     house.turn()
     assert (xids(guests[0]), xids(guests[1])) == (few, [])
     assert [each.xid for each in guests[1].hear()] == many
 
 
-def test_a_read_between_writes_does_not_wait_or_it_would_see_the_second(house, guests):
+def test_a_hundred_pass_those_with_thousands_as_long_as_the_overdraft_lasts(house, guests):
     house.hall.backlogs.room = 0
+    send(guests[0], SYNC, *[EXISTS] * 1_000)
+    asked = [send(guest, SYNC, *[EXISTS] * 100) for guest in guests[1:]]
+    house.turn()
+    assert [xids(guests[at]) for at in (0, 1, -1)] == [[], asked[0], []]
+
+
+def test_what_is_looked_at_and_put_back_takes_nothing_from_the_share(house, guests):
+    house.hall.throttle.room, room = 0, house.hall.backlogs.room
+    send(guests[0], BULK)
+    guests[0].talk.go_on()
+    assert guests[0].talk in house.hall.throttle.waiting
+    assert house.hall.backlogs.room == room
+
+
+def test_a_read_between_writes_does_not_wait_or_it_would_see_the_second(house, guests):
+    house.hall.backlogs.room = -OVERDRAFT_BYTES
     send(guests[0], *[WRITE, EXISTS] * 20, WRITE)
     house.turn()
     versions = [Answer(frame).stat.version for frame in guests[0].sent()]
@@ -89,8 +105,8 @@ def test_a_read_between_writes_does_not_wait_or_it_would_see_the_second(house, g
 
 def test_who_has_waited_for_a_long_answer_gets_it_while_backlogs_wait(house, guests):
     hall = house.hall
-    hall.crowd.room = hall.backlogs.room = 0
-    asked = send(guests[0], *[LONG_READ] * 20)
+    hall.crowd.room, hall.backlogs.room = 0, -OVERDRAFT_BYTES
+    asked = send(guests[0], *[LONG_READ] * 200)
     hall.crowd.go_on()
     assert xids(guests[0]) == asked[:1]
     assert hall.backlogs.room <= 0, "or who comes later would pass them"
@@ -98,7 +114,7 @@ def test_who_has_waited_for_a_long_answer_gets_it_while_backlogs_wait(house, gue
 
 def test_and_who_has_waited_to_write_does(house, guests):
     hall = house.hall
-    hall.throttle.room = hall.backlogs.room = 0
+    hall.throttle.room, hall.backlogs.room = 0, -OVERDRAFT_BYTES
     asked = send(guests[0], BULK, BULK)
     hall.throttle.room = limits.UNTHROTTLED_BYTES_MAX
     hall.throttle.go_on(house.now)
@@ -107,7 +123,7 @@ def test_and_who_has_waited_to_write_does(house, guests):
 
 
 def test_who_waits_has_one_place_however_often_it_is_looked_at(house, guests):
-    house.hall.backlogs.room, talk = 0, guests[0].talk
+    house.hall.backlogs.room, talk = -OVERDRAFT_BYTES, guests[0].talk
     send(guests[0], SYNC, *[EXISTS] * 20)
     house.turn()
     talk.go_on()
@@ -115,7 +131,7 @@ def test_who_waits_has_one_place_however_often_it_is_looked_at(house, guests):
 
 
 def test_no_more_is_read_of_who_waits_with_much(house, guests):
-    house.hall.backlogs.room, guest = 0, guests[0]
+    house.hall.backlogs.room, guest = -OVERDRAFT_BYTES, guests[0]
     send(guest, SYNC, BULK)
     assert len(BULK[1]) > THROTTLED_BYTES_MAX
     assert not guest.talk.clogged
@@ -129,7 +145,7 @@ def test_no_more_is_read_of_who_waits_with_much(house, guests):
 
 
 def test_who_has_gone_waits_no_more(house, guests):
-    house.hall.backlogs.room = 0
+    house.hall.backlogs.room = -OVERDRAFT_BYTES
     for guest in guests[:2]:
         send(guest, SYNC, *[EXISTS] * 20)
     house.turn()
