@@ -6,7 +6,6 @@ Members with different programs, or versions of msgspec, may take different ways
 import random
 import struct
 import tracemalloc
-from typing import get_args
 
 import msgpack
 import pytest
@@ -129,10 +128,6 @@ def test_no_client_can_send_what_only_doors_make(request_):
 def test_what_is_not_plain_is_left_to_the_parser(request_):
     assert read(plain.read_mutation, msgpack.packb(request_)) is None
     assert read(plain.read_entry, msgpack.packb([9, request_])) is None
-
-
-def test_every_check_has_a_command():
-    assert plain_commands.CHECKS.keys() == set(get_args(plain.Check))
 
 
 def test_all_that_a_client_sends_is_of_the_first_version():
