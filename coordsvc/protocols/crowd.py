@@ -35,12 +35,14 @@ class Asker(Protocol):
 class Crowd:
     """What is left of this turn's share, and who waits for the next. Connections take turns."""
 
-    __slots__ = ("_share", "room", "waiting")
+    __slots__ = ("_share", "lent", "room", "waiting")
 
     def __init__(self, share: int = limits.LONG_ANSWER_BYTES_PER_TURN_MAX) -> None:
         self._share = share
         self.room = share
         """Bytes; who answers takes from it. While any wait there is none, so nobody passes them."""
+        self.lent = 0
+        """How much of that is not of the share; only within `let_pass`."""
         self.waiting: OrderedDict[Asker, deque[Callable[[], None]]] = OrderedDict()
 
     def wait(self, talk: Asker, answer: Callable[[], None]) -> None:
@@ -52,14 +54,15 @@ class Crowd:
         self.waiting.pop(talk, None)
 
     def let_pass(self, room: int, go_on: Callable[[], None]) -> None:
-        """Call `go_on` with `room` at least, which nobody else gets.
+        """Call `go_on` with `room` at least; what it takes is taken from the share.
 
         For who has had its wait in another queue: it could be sent to and fro for ever.
         """
-        before = self.room
-        self.room = max(before, room)
+        self.lent = max(room - self.room, 0)
+        self.room += self.lent
         go_on()
-        self.room = min(self.room, before)
+        self.room -= self.lent
+        self.lent = 0
 
     def go_on(self) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""

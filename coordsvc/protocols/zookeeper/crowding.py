@@ -59,7 +59,8 @@ def waits_with_backlog(hall: ZooKeeperHall, talk: Resuming, count: int, size: in
     """
     backlogs = hall.backlogs
     weight = count * REQUEST_BYTES + size
-    if weight <= BACKLOG_BYTES or (weight <= LIGHT_BYTES and backlogs.room > -OVERDRAFT_BYTES):
+    overdrawn = backlogs.lent - backlogs.room
+    if weight <= BACKLOG_BYTES or (weight <= LIGHT_BYTES and overdrawn < OVERDRAFT_BYTES):
         return False
     if talk not in backlogs.waiting:
         backlogs.wait(talk, talk.take_turn)

@@ -44,7 +44,7 @@ def test_answers_that_nobody_wants_are_bounded_too():
 
 
 @pytest.mark.parametrize(
-    ("before", "seen", "after"), [(-5, 100, -5), (20, 100, 20), (500, 500, 470)]
+    ("before", "seen", "after"), [(-5, 100, -35), (20, 100, -10), (500, 500, 470)]
 )
 def test_room_that_is_lent_is_for_nobody_else(before, seen, after):
     crowd = Crowd()
@@ -55,4 +55,4 @@ def test_room_that_is_lent_is_for_nobody_else(before, seen, after):
         crowd.room -= 30
 
     crowd.let_pass(100, go_on)
-    assert crowd.room == after
+    assert (crowd.room, crowd.lent) == (after, 0)

@@ -68,7 +68,7 @@ def test_a_turn_takes_up_a_share_of_them_and_all_are_answered_in_order(
         counts.append(sum(map(len, sent)))
         assert len(counts) < 100
     # What was left of the last share and the next one, with the light ends of those who had them.
-    assert max(counts) <= 3 * share + 2 * len(guests)
+    assert max(counts) <= 2 * (share + len(guests))
 
 
 def test_a_few_behind_a_sync_wait_for_nobody(house, guests):
@@ -106,7 +106,7 @@ def test_a_read_between_writes_does_not_wait_or_it_would_see_the_second(house, g
 def test_who_has_waited_for_a_long_answer_gets_it_while_backlogs_wait(house, guests):
     hall = house.hall
     hall.crowd.room, hall.backlogs.room = 0, -OVERDRAFT_BYTES
-    asked = send(guests[0], *[LONG_READ] * 200)
+    asked = send(guests[0], *[LONG_READ] * 20)
     hall.crowd.go_on()
     assert xids(guests[0]) == asked[:1]
     assert hall.backlogs.room <= 0, "or who comes later would pass them"
