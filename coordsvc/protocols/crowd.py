@@ -35,7 +35,7 @@ class Asker(Protocol):
 class Crowd:
     """What is left of this turn's share, and who waits for the next. Connections take turns."""
 
-    __slots__ = ("_share", "lent", "room", "waiting")
+    __slots__ = ("_ahead", "_share", "lent", "room", "waiting")
 
     def __init__(self, share: int = limits.LONG_ANSWER_BYTES_PER_TURN_MAX) -> None:
         self._share = share
@@ -44,14 +44,21 @@ class Crowd:
         self.lent = 0
         """How much of that is not of the share; only within `let_pass`."""
         self.waiting: OrderedDict[Asker, deque[Callable[[], None]]] = OrderedDict()
+        self._ahead: OrderedDict[Asker, None] = OrderedDict()
+        """Those of them who need not wait for a whole round of the others."""
 
     def wait(self, talk: Asker, answer: Callable[[], None]) -> None:
         """Have `answer` called when there is room, behind what waits of the same connection."""
         self.waiting.setdefault(talk, deque()).append(answer)
 
+    def put_ahead(self, talk: Asker) -> None:
+        """Have one who waits go on before the others, with its like: they have a share more."""
+        self._ahead[talk] = None
+
     def leave(self, talk: Asker) -> None:
         """Forget what waits of a connection that is gone."""
         self.waiting.pop(talk, None)
+        self._ahead.pop(talk, None)
 
     def let_pass(self, room: int, go_on: Callable[[], None]) -> None:
         """Call `go_on` with `room` at least; what it takes is taken from the share.
@@ -66,6 +73,8 @@ class Crowd:
 
     def go_on(self) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""
+        if self._ahead:
+            self._let_ahead()
         self.room, waiting = self._share, self.waiting
         for talk in waiting:
             if talk.clogged:
@@ -75,5 +84,14 @@ class Crowd:
             answer = answers.popleft()
             if answers:
                 waiting[talk] = answers
+            else:
+                self._ahead.pop(talk, None)
             answer()
             self.room -= _ANSWER_BYTES
+
+    def _let_ahead(self) -> None:
+        self.room = self._share
+        while self._ahead and self.room > 0:
+            for answer in self.waiting.pop(self._ahead.popitem(last=False)[0]):
+                answer()
+                self.room -= _ANSWER_BYTES

@@ -26,7 +26,7 @@ BACKLOG_BYTES: Final = 2 * limits.KIB
 LIGHT_BYTES: Final = 32 * limits.KIB
 """Of some hundred requests: these would wait for a whole round of those that have thousands."""
 OVERDRAFT_BYTES: Final = limits.BACKLOG_BYTES_PER_TURN_MAX
-"""So much they may take beyond the share of a turn."""
+"""So much they may take beyond the share of a turn; who finds that spent goes first in the next."""
 _OF_A_NODE: Final = frozenset({numbers.GET_DATA, numbers.GET_CHILDREN, numbers.GET_CHILDREN2})
 
 
@@ -60,10 +60,13 @@ def waits_with_backlog(hall: ZooKeeperHall, talk: Resuming, count: int, size: in
     backlogs = hall.backlogs
     weight = count * REQUEST_BYTES + size
     overdrawn = backlogs.lent - backlogs.room
-    if weight <= BACKLOG_BYTES or (weight <= LIGHT_BYTES and overdrawn < OVERDRAFT_BYTES):
+    is_light = weight <= LIGHT_BYTES
+    if weight <= BACKLOG_BYTES or (is_light and overdrawn < OVERDRAFT_BYTES):
         return False
     if talk not in backlogs.waiting:
         backlogs.wait(talk, talk.take_turn)
+        if is_light:
+            backlogs.put_ahead(talk)
     return True
 
 

@@ -56,3 +56,18 @@ def test_room_that_is_lent_is_for_nobody_else(before, seen, after):
 
     crowd.let_pass(100, go_on)
     assert (crowd.room, crowd.lent) == (after, 0)
+
+
+def test_those_ahead_have_a_share_of_their_own_and_the_others_keep_theirs():
+    crowd, made = Crowd(1), []
+    for name in "abcdef":
+        crowd.wait(Name(name), partial(made.append, name))
+    for name in "defb":
+        crowd.put_ahead(Name(name))
+    crowd.leave(Name("e"))
+    turns = []
+    while crowd.waiting:
+        crowd.go_on()
+        turns.append("".join(made))
+        made.clear()
+    assert turns == ["da", "fb", "c"]

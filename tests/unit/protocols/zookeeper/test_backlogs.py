@@ -87,6 +87,15 @@ def test_a_hundred_pass_those_with_thousands_as_long_as_the_overdraft_lasts(hous
     assert [xids(guests[at]) for at in (0, 1, -1)] == [[], asked[0], []]
 
 
+@pytest.mark.parametrize("deep", [[EXISTS] * 1_000, [BULK] * 4], ids=["reads", "bulk"])
+def test_who_finds_it_spent_does_not_wait_for_a_round_of_them(house, guests, deep):
+    house.hall.backlogs.room = -OVERDRAFT_BYTES
+    for guest in guests[:-1]:
+        send(guest, SYNC, *deep)
+    asked = send(guests[-1], SYNC, *[EXISTS] * 100)
+    assert turn(house, guests)[-1] == asked
+
+
 def test_what_is_looked_at_and_put_back_takes_nothing_from_the_share(house, guests):
     house.hall.throttle.room, room = 0, house.hall.backlogs.room
     send(guests[0], BULK)
