@@ -8,12 +8,12 @@ leases cost a few rounds a second, not one each.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.vocabulary import ops
+from coordsvc.replica.behind import ReadsBehind, Waiting
 from coordsvc.replica.liveness import STOOD_STILL_MS
 from coordsvc.replica.ports import Client
 
@@ -21,13 +21,6 @@ ASK_AGAIN_MS: Final = 1_000  # a confirmation not answered for so long is asked 
 SLOW_ASK_AGAIN_MS: Final = 10_000  # the same once an answer that seemed lost was only late
 READ_PATIENCE_MS: Final = 5_000  # a read waits so long for this replica to catch up
 ANSWER_MS: Final = 200  # within which a leader that is well is heard and has answered a round
-READS_PER_TURN_MAX: Final = 2_048  # some 5 ms; one write, or a new leader, may set a million free
-GREETINGS_PER_TURN_MAX: Final = 64  # each lets in a client, and all it has sent behind that
-
-Waiting: TypeAlias = tuple[Client, int, object]
-"""Who asked, the serial, and what the conversation will be given to serve."""
-Group: TypeAlias = tuple[Index, Millis, list[Waiting]]
-"""The index for which reads wait, when they are given up, and the reads."""
 
 
 def is_served_at_once(consistency: int, min_revision: Index, applied: Index) -> bool:
@@ -40,8 +33,8 @@ class ReadQueue:
     """Reads that wait for the leader's confirmation, or for the state to catch up."""
 
     __slots__ = (
-        "_asked", "_gone", "_in_vain", "_is_slow", "_looked_at", "_new", "_overdue", "_patient",
-        "_ripe_at", "_token", "_told", "_trust_until", "behind", "doubt_from", "is_urgent", "owed",
+        "_asked", "_behind", "_gone", "_in_vain", "_is_slow", "_looked_at", "_new", "_overdue",
+        "_patient", "_token", "_told", "_trust_until", "behind", "doubt_from", "is_urgent", "owed",
         "owed_from", "told_from",
     )  # fmt: skip
 
@@ -57,11 +50,9 @@ class ReadQueue:
         self._patient: list[Waiting] = []
         self._asked: dict[int, tuple[Millis, list[Waiting], list[SessionId]]] = {}
         """By token: since when its answer speaks, for which reads, and of whom it was told."""
-        self.behind: deque[Group] = deque()
-        """Groups confirmed at an index not yet applied, and single reads that ask for a revision.
-        Thousands may wait: it is walked only when one is ripe."""
-        self._ripe_at: Index = 0
-        """No index in `behind` is lower; unless `serve` has stopped short, it is the least."""
+        self._behind = ReadsBehind()
+        self.behind = self._behind.by_revision
+        """Empty if no read waits for the state."""
         self.doubt_from: Millis = -1
         """When the first round was asked for that no answer speaks of yet; -1: there is none."""
         self.told_from: Millis = -1
@@ -92,8 +83,8 @@ class ReadQueue:
     def add_behind(
         self, client: Client, serial: int, read: object, index: Index, give_up: Millis
     ) -> None:
-        """Queue a read until the state reaches `index`."""
-        self._wait(index, give_up, [(client, serial, read)])
+        """Queue a read until the state reaches `index`, which it has not yet."""
+        self._behind.add_one(index, give_up, (client, serial, read))
 
     @property
     def unasked(self) -> bool:
@@ -101,8 +92,8 @@ class ReadQueue:
         return bool(self._new) or self.is_urgent
 
     def are_ripe(self, applied: Index) -> bool:
-        """Tell whether `serve` would serve any."""
-        return bool(self.behind) and self._ripe_at <= applied
+        """Tell whether `serve` has anything to do."""
+        return bool(self.behind) and self.behind[0][0] <= applied
 
     def ask(self, now: Millis, touched: Sequence[SessionId] = ()) -> tuple[int, list[SessionId]]:
         """Return the token of a new round for all reads that wait, and whom to tell the leader of.
@@ -146,11 +137,8 @@ class ReadQueue:
             over = frozenset(lapsed)
             refused = [read for read in reads if read[0].session in over]
             reads = [read for read in reads if read[0].session not in over]
-        if len(reads) > READS_PER_TURN_MAX:  # `serve` stops only between groups
-            for at in range(0, len(reads), READS_PER_TURN_MAX):
-                self._wait(index, give_up, reads[at : at + READS_PER_TURN_MAX])
-        elif reads:
-            self._wait(index, give_up, reads)
+        if reads:
+            self._behind.add(index, give_up, reads)
         return refused
 
     def tick(self, now: Millis) -> list[Waiting]:
@@ -162,7 +150,7 @@ class ReadQueue:
         self._new += self._patient
         self._patient = []
         self.ask_again(asked_before=now - (SLOW_ASK_AGAIN_MS if self._is_slow else ASK_AGAIN_MS))
-        return self.give_up(now)
+        return self._behind.give_up(now)
 
     def ask_again(self, *, asked_before: Millis | None = None) -> None:
         """The leader changed or is out of reach: rounds without an answer are void.
@@ -205,55 +193,14 @@ class ReadQueue:
 
     def serve(self, applied: Index) -> None:
         """Serve what the state is new enough for; what is beyond a turn's share stays ripe."""
-        if not self.behind or self._ripe_at > applied:
-            return
-        self._drop_gone()
-        behind = self.behind
-        kept: list[Group] = []
-        room, greetings = READS_PER_TURN_MAX, GREETINGS_PER_TURN_MAX
-        while behind and room > 0:
-            group = behind.popleft()
-            index, give_up, reads = group
-            if index > applied:
-                kept.append(group)
-                continue
-            later: list[Waiting] = []
-            for client, serial, read in reads:
-                if serial == 0 and not client.session:  # a greeting
-                    greetings -= 1
-                    if greetings < 0:
-                        later.append((client, serial, read))
-                        continue
-                room -= 1
-                client.serve(read)
-            if later:
-                kept.append((index, give_up, later))
-        if behind:
-            self._ripe_at = 0  # the rest was not looked at
-        elif kept:
-            self._ripe_at = min([group[0] for group in kept])
-        if kept:
-            behind.extendleft(reversed(kept))
-
-    def give_up(self, now: Millis) -> list[Waiting]:
-        """Return, and forget, the reads whose revision did not come in time."""
-        over = [group for group in self.behind if group[1] <= now]
-        if over:
-            self._keep([group for group in self.behind if group[1] > now])
-        return [read for group in over for read in group[2]]
+        if self.behind and self.behind[0][0] <= applied:
+            if self._gone:
+                self._drop_gone()
+            self._behind.serve(applied)
 
     def forget(self, client: Client) -> None:
-        """The client is gone; nobody wants its answers. While many are served it may get some."""
+        """The client is gone; nobody wants its answers. While many wait it may get some."""
         self._gone[client] = None
-
-    def _wait(self, index: Index, give_up: Millis, reads: list[Waiting]) -> None:
-        if not self.behind or index < self._ripe_at:
-            self._ripe_at = index
-        self.behind.append((index, give_up, reads))
-
-    def _keep(self, groups: list[Group]) -> None:
-        self.behind = deque(groups)
-        self._ripe_at = min([group[0] for group in groups], default=0)
 
     def _drop_gone(self) -> None:
         if not self._gone:
@@ -263,9 +210,4 @@ class ReadQueue:
         self._patient = [read for read in self._patient if read[0] not in gone]
         for token, (asked_at, reads, told) in self._asked.items():
             self._asked[token] = (asked_at, [read for read in reads if read[0] not in gone], told)
-        if not self._ripe_at:  # `serve` is at it, turn by turn: in each this would take far longer
-            return
-        self.behind = deque(
-            (index, give_up, [read for read in reads if read[0] not in gone])
-            for index, give_up, reads in self.behind
-        )
+        self._behind.forget(gone)

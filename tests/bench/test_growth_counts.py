@@ -99,7 +99,7 @@ def early_reads(group: Group, count: int) -> None:
         for number in range(count // FEW):
             wish = [ops.GET, number + 1, ops.SEQUENTIAL, 10**9, PATH]
             talk.receive_data(framing.encode_frame(wish), group.now)
-    assert len(group.leader.replica.reads.behind) == count
+    assert sum(len(each[-1]) for each in group.leader.replica.reads.behind) == count
 
 
 def write_under_lock(group: Group, done: Done) -> None:

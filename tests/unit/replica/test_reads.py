@@ -1,17 +1,9 @@
 """When reads may be served."""
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
-from coordsvc.replica.reads import (
-    ASK_AGAIN_MS,
-    GREETINGS_PER_TURN_MAX,
-    READS_PER_TURN_MAX,
-    ReadQueue,
-    is_served_at_once,
-)
+from coordsvc.replica.reads import ASK_AGAIN_MS, ReadQueue, is_served_at_once
 
 
 class Reader:
@@ -46,7 +38,7 @@ def test_reads_of_one_turn_share_a_round_that_names_their_sessions():
     queue.serve(7)
     assert not queue.are_ripe(7)
     assert (one.served, two.served, stranger.served) == (["a"], ["b"], ["c"])
-    assert queue.give_up(100) == [], "nothing waits any more"
+    assert queue.tick(100) == [], "nothing waits any more"
 
 
 def test_a_read_that_came_after_the_round_began_waits_for_the_next():
@@ -72,7 +64,7 @@ def test_reads_of_lapsed_sessions_are_handed_back():
 def test_a_stray_confirmation_changes_nothing():
     queue = ReadQueue()
     assert queue.confirmed(99, 1, lapsed=[1], give_up=100) == []
-    assert queue.give_up(100) == []
+    assert queue.tick(100) == []
 
 
 def test_rounds_without_an_answer_are_asked_again():
@@ -134,8 +126,8 @@ def test_a_read_whose_revision_does_not_come_is_given_up():
     queue, reader = ReadQueue(), Reader()
     queue.add_behind(reader, 3, "a", index=5, give_up=100)
     queue.add_behind(reader, 4, "b", index=5, give_up=200)
-    assert queue.give_up(99) == []
-    assert queue.give_up(100) == [(reader, 3, "a")]
+    assert queue.tick(99) == []
+    assert queue.tick(100) == [(reader, 3, "a")]
     queue.serve(5)
     assert reader.served == ["b"]
 
@@ -203,7 +195,7 @@ def test_a_late_answer_to_an_earlier_life_confirms_nothing():
     old, _ = before.ask(0)
     after.ask(0)
     after.confirmed(old, 7, lapsed=[], give_up=99)
-    assert after.give_up(99) == [], "nothing waits for the state: nothing was confirmed"
+    assert after.tick(99) == [], "nothing waits for the state: nothing was confirmed"
 
 
 def test_what_is_applied_will_do_for_a_stale_read_and_for_one_that_asks_for_no_more():
@@ -306,100 +298,3 @@ def test_whom_the_leader_was_told_of_in_vain_it_is_told_of_again():
     queue.confirmed(last, 1, lapsed=[], give_up=9_000)
     queue.ask_again()
     assert queue.ask(9_000)[1] == []
-
-
-def test_greetings_take_turns_in_their_order_and_other_reads_pass_them():
-    queue, stranger, known = ReadQueue(), Reader(0), Reader(1)
-    count = 2 * GREETINGS_PER_TURN_MAX + 1
-    for number in range(count):
-        queue.add(stranger, 0, number)
-        queue.add(known, 0, number)
-    queue.confirmed(queue.ask(0)[0], 7, lapsed=[], give_up=100)
-    for due in (GREETINGS_PER_TURN_MAX, 2 * GREETINGS_PER_TURN_MAX, count):
-        assert queue.are_ripe(7)
-        queue.serve(7)
-        assert (stranger.served, known.served) == (list(range(due)), list(range(count)))
-    assert not queue.behind
-
-
-@pytest.mark.parametrize("confirmed", [True, False], ids=["in one round", "each by itself"])
-def test_a_turn_serves_a_share_of_the_reads_that_are_set_free_together(confirmed):
-    queue, reader, early = ReadQueue(), Reader(), Reader()
-    count = 2 * READS_PER_TURN_MAX + 1
-    queue.add_behind(early, 1, "too early", 9, 100)
-    for number in range(count):
-        if confirmed:
-            queue.add(reader, 1, number)
-        else:
-            queue.add_behind(reader, 1, number, 7, 100)
-    queue.confirmed(queue.ask(0)[0], 7, lapsed=[], give_up=100)
-    for due in (READS_PER_TURN_MAX, 2 * READS_PER_TURN_MAX, count):
-        assert queue.are_ripe(7)
-        queue.serve(7)
-        assert reader.served == list(range(due))
-    assert (queue.are_ripe(8), queue.are_ripe(9), early.served) == (False, True, [])
-
-
-def test_what_was_passed_over_keeps_its_place_before_what_found_no_room():
-    queue, reader = ReadQueue(), Reader()
-    queue.add_behind(reader, 1, "first", 9, 100)
-    for number in range(READS_PER_TURN_MAX + 1):
-        queue.add_behind(reader, 1, number, 7, 100)
-    queue.serve(7)
-    queue.serve(9)
-    assert reader.served[-2:] == ["first", READS_PER_TURN_MAX]
-
-
-def test_who_goes_while_many_are_served_does_not_have_all_of_them_looked_at_in_each_turn():
-    looks = []
-
-    class Counted(Reader):
-        def __hash__(self):
-            looks.append(None)
-            return id(self)
-
-    queue, reader = ReadQueue(), Counted()
-    for number in range(5 * READS_PER_TURN_MAX):
-        queue.add_behind(reader, 1, number, 7, 100)
-    while queue.are_ripe(7):
-        queue.serve(7)
-        queue.forget(Reader())
-    assert (len(reader.served), len(looks)) == (5 * READS_PER_TURN_MAX, 0)
-
-
-def test_greetings_that_wait_take_nothing_from_that_share():
-    queue, stranger, known = ReadQueue(), Reader(0), Reader(5)
-    for number in range(2 * READS_PER_TURN_MAX):
-        queue.add_behind(stranger, 0, number, 7, 100)
-    queue.add_behind(known, 1, "a", 7, 100)
-    queue.serve(7)
-    assert known.served == ["a"]
-
-
-def test_greetings_that_were_left_are_not_passed_by_those_of_a_later_round():
-    queue, stranger, share = ReadQueue(), Reader(0), GREETINGS_PER_TURN_MAX
-    for index, numbers in ((7, range(2 * share)), (8, range(2 * share, 4 * share))):
-        for number in numbers:
-            queue.add(stranger, 0, number)
-        queue.confirmed(queue.ask(0)[0], index, lapsed=[], give_up=100)
-    for applied in (7, 8, 8, 8):
-        queue.serve(applied)
-    assert stranger.served == list(range(4 * share))
-
-
-@given(st.lists(st.tuples(st.sampled_from(["add", "greet", "serve", "tick"]), st.integers(0, 9))))
-def test_reads_are_ripe_exactly_when_the_least_revision_that_waits_is_there(steps):
-    queue = ReadQueue()
-    for do, number in steps:
-        if do == "add":
-            queue.add_behind(Reader(), 1, "read", number, give_up=number * 7 % 10)
-        elif do == "greet":
-            for _ in range(GREETINGS_PER_TURN_MAX + 1):
-                queue.add(Reader(0), 0, "hello")
-            queue.confirmed(queue.ask(0)[0], number, lapsed=[], give_up=100)
-        elif do == "serve":
-            queue.serve(number)
-        else:
-            queue.tick(number)
-        least = min((index for index, _, _ in queue.behind), default=10)
-        assert [at for at in range(10) if queue.are_ripe(at)] == list(range(least, 10))
