@@ -41,6 +41,8 @@ SESSION_TIMEOUT_MS_MIN: Final = 1_000
 SESSION_TIMEOUT_MS_MAX: Final = 3_600_000
 SESSIONS_MAX: Final = 100_000
 EPHEMERALS_AT_ONCE_MAX = 10_000  # of a session that ends; of more, a portion goes with each tick
+OWNED_CLOSED_AT_ONCE_MAX = 8  # ephemerals and claims of a session whose close never waits
+OWNED_BEING_CLOSED_MAX = 4_000  # of the other sessions of one member, while their closes are logged
 REPLIES_PER_SESSION_MAX: Final = 4_096  # remembered answers; the client's window is far smaller
 REQUESTS_IN_FLIGHT_MAX: Final = 2_048  # of one connection; the next one is refused as overloaded
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Final
 
 from coordsvc.base import limits
@@ -69,7 +68,7 @@ class DueWork:
 
     def propose(self, machine: StateMachine, now: Millis, wall_ms: Millis) -> None:
         """Propose what is due, once."""
-        for session in self._liveness.lapse(now, partial(_owned_by, machine)):
+        for session in self._liveness.lapse(now, machine.sessions.owned_by):
             self._log.info("session lapsed", session=session)
             self._propose(ops.EXPIRE_SESSION, session)
         self.go_on(machine, wall_ms)
@@ -111,8 +110,3 @@ class DueWork:
 
 def _timeouts_in(machine: StateMachine) -> dict[SessionId, Millis]:
     return {key: each.timeout_ms for key, each in machine.sessions.by_id.items()}
-
-
-def _owned_by(machine: StateMachine, session_id: SessionId) -> int:
-    session = machine.sessions.by_id.get(session_id)
-    return 0 if session is None else len(session.ephemerals) + len(session.claims)

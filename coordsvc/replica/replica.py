@@ -75,10 +75,20 @@ class Replica(Turning):
 
         The client is answered through `decided` when it is applied here, or `refused` at once.
         """
+        if self._closes.waiting:
+            self._closes.pass_on(client.session, self.now)
+            if serial in client.pending:  # of that close: its conversation could not know
+                client.refused(serial, codes.MALFORMED, "that serial is in use")
+                return
         if not self.desk.submit(client, serial, command):
             # Refusing one and taking the next would change their order; a client that comes
             # back sends all of them again.
             client.rejected(codes.OVERLOADED, "too much is waiting for the leader")
+
+    def submit_close(self, client: Client, serial: Serial, command: bytes) -> None:
+        """As `submit`, for the close of the client's session: that may wait behind others."""
+        if not self._closes.hold_back(client, serial, command, self.machine.sessions, self.now):
+            self.submit(client, serial, command)
 
     def administer(self, op: int, arguments: list[Value], answer: Answer) -> None:
         """Carry out an operator's command; `answer` is called when it is applied here."""

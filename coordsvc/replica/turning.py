@@ -14,6 +14,7 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import RaftNode
 from coordsvc.raft.ready import NOTHING, Ready
 from coordsvc.replica.applying import Applying
+from coordsvc.replica.closes import Closes
 from coordsvc.replica.cluster_time import ClusterTime
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.compaction import Compaction
@@ -60,6 +61,7 @@ class Turning:
         self.raft = RaftNode(node, settings.raft, recovered.raft, chance=chance, log=log, now=now)
         self.machine = recovered.machine
         self.desk = Desk()
+        self._closes = Closes(self.desk)
         self.watches: Watches[Client] = Watches()
         self.liveness = Liveness()
         self._telling = Telling(self, self.desk, self.watches, self.liveness)
@@ -304,6 +306,8 @@ class Turning:
         self.members.tick(now, time_ms, self._effects)
         if self.desk.pending_bytes or self.desk.resuming:
             self._see_to_who_waits(now)
+        if (self._closes.waiting or self._closes.under_way) and self.raft.leader is not None:
+            self._see_to_closes(now)
         if self.leading:
             self.reads.doubt_from, self.reads.told_from = self.raft.quorum_owes_from(now), -1
             self._due.propose(self.machine, now, time_ms)
@@ -319,6 +323,12 @@ class Turning:
         self.desk.send_away_unheard(unheard_ms, self.machine)
         for client, serial, _read in self.reads.tick(now):
             client.read_refused(serial, codes.BEHIND, "this replica has not caught up so far")
+
+    def _see_to_closes(self, now: Millis) -> None:
+        """A session whose close waits does not lapse meanwhile: its locks would be delayed."""
+        self._closes.go_on(self.machine.sessions, now)
+        for session in self._closes.waiting:
+            self.touch(session, now)
 
     def _see_to_who_waits(self, now: Millis) -> None:
         """A leader whose majority cannot write goes on to lead, while nothing is committed."""

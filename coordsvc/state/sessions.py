@@ -131,6 +131,11 @@ class SessionTable:
         )
         return codes.OK, turn.revision
 
+    def owned_by(self, session_id: SessionId) -> int:
+        """Return how many ephemerals and claims would go with a session; 0 if there is none."""
+        session = self.by_id.get(session_id)
+        return 0 if session is None else len(session.ephemerals) + len(session.claims)
+
     def before_change(self, session_id: SessionId) -> None:
         """Must be called before a session's replies change or it goes."""
         if self.sweep is not None:

@@ -313,7 +313,10 @@ class NativeConversation(Connection):
             return
         if self._named:
             body = signed(self._who, request, replica.machine.version)
-        replica.submit(self, serial, self._prefix + body)
+        if op == ops.CLOSE:
+            replica.submit_close(self, serial, self._prefix + body)
+        else:
+            replica.submit(self, serial, self._prefix + body)
 
     def _is_copy(self, serial: Serial) -> bool:
         """Tell whether the state has passed this serial: it changes nothing and has an answer.

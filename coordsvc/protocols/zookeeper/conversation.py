@@ -253,11 +253,15 @@ class ZooKeeperConversation(Connection):
             self._fail_in_line(xid, numbers.SYSTEM_ERROR)
             return
         self._serial += 1
-        bare = self._bare or op == numbers.CLOSE_SESSION
+        is_close = op == numbers.CLOSE_SESSION
+        bare = self._bare or is_close
         command = command_of(self._prefix, self._serial, step, self.who, bare=bare)
         self._line.add_write(Write(xid, op, len(command), kinds, weight))
         self._hall.throttle.room -= weight
-        replica.submit(self, self._serial, command)
+        if is_close:
+            replica.submit_close(self, self._serial, command)
+        else:
+            replica.submit(self, self._serial, command)
 
     def _fail_in_line(self, xid: int, error: int) -> None:
         if self._line.waiting:

@@ -90,7 +90,8 @@ class FakeClient:
         self.serial = serial = self.serial + 1 if serial is None else serial
         request = [op, serial, serial if floor is None else floor, *arguments]
         command = command_prefix(self.session) + msgpack.packb(request)
-        self.replica.submit(self, serial, command)
+        submit = self.replica.submit_close if op == ops.CLOSE else self.replica.submit
+        submit(self, serial, command)
         return serial
 
     def put(self, path, data=b"", **options):

@@ -10,6 +10,7 @@ from coordsvc.protocols.native.reads import SHORT_DATA_BYTES
 from coordsvc.replica.codec import command_prefix
 from coordsvc.replica.messages import Dismissal
 from coordsvc.replica.restoration import REVISION_BUMP
+from coordsvc.replica.turning import HOUSEKEEPING_MS
 from coordsvc.state import versions
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import encode_frame, frame_of
@@ -468,3 +469,17 @@ def test_what_an_acl_keeps_from_a_client_it_is_told_nowhere(house, guest):
     told += enter(0, ops.SET, "/shown", b"new", -1, [])
     assert [each[3] for each in told if each[0] == ops.EVENT] == ["/shown", "/shown"]
     assert ask(ops.LOCK_LIST, "/", 0, None)[3] == []
+
+
+def test_the_close_of_a_session_that_owns_much_waits_behind_its_like(house, monkeypatch):
+    monkeypatch.setattr(limits, "OWNED_CLOSED_AT_ONCE_MAX", 0)
+    monkeypatch.setattr(limits, "OWNED_BEING_CLOSED_MAX", 1)
+    guests = [house.guest(), house.guest()]
+    for guest in guests:
+        guest.hello()
+        guest.mutate(ops.CREATE, "/e", b"", ops.EPHEMERAL, True, False, 0, [])
+        guest.hear()
+    serial, _ = (guest.mutate(ops.CLOSE) for guest in guests)
+    assert (guests[0].hear()[0][:2], guests[1].hear()) == ([serial, codes.OK], [])
+    house.now += HOUSEKEEPING_MS
+    assert guests[1].hear()[0][:2] == [serial, codes.OK]
