@@ -85,6 +85,7 @@ class SimClient:
         self._timer: Timer | None = None
         self._true_time: dict[int, Micros] = {}
         self._proved_at = -1
+        self._is_closing = False
         self._locks: list[LockListener] = []
         self._claims: dict[tuple[str, int], Claim] = {}
         self._watches = 0
@@ -120,6 +121,7 @@ class SimClient:
         elif op == ops.RELEASE:
             self._release(args, done)
         else:
+            self._is_closing |= op == ops.CLOSE
             self._ask(op, args, done, consistency)
         self._poke()
 
@@ -172,6 +174,13 @@ class SimClient:
         """Watch with data."""
         self._watchings.append(Watching(self, path, mode, listener))
         self._poke()
+
+    def vanish(self) -> None:
+        """End the process, whatever it has under way."""
+        for wire in (self._wire, self._next_wire, self._moving, self._escape):
+            if wire is not None:
+                wire.give_up()
+        self.process.kill()
 
     def next_watch(self) -> str:
         """Return a name for a watch. For the watches."""
@@ -250,6 +259,8 @@ class SimClient:
             return
         sent_at = max(0, self._true_time[lease.proved_at] - MS)  # clocks show whole milliseconds
         self.observer.sessions.answered(session, sent_at=sent_at)
+        if self._is_closing:
+            return  # the library gives up all its locks before it asks for that
         until = self.now() + self.clock.delay_until_ms(lease.end())
         self.observer.sessions.believes_until(session, until)
 

@@ -207,7 +207,9 @@ class Observer:
                 code=applied.code,
                 value=_plain(applied.value),
             )
-            self.sessions.applied(session, serial, index, applied.code)
+            # A tick answers the close of long ago, also if the session has expired meanwhile.
+            if session not in applied.ended or read_entry(data)[0]:
+                self.sessions.applied(session, serial, index, applied.code)
         if index <= self.first_applied:
             return
         self.first_applied = index

@@ -35,7 +35,8 @@ class SessionChecker:
 
     def opened(self, session: SessionId, *, timeout: Micros, now: Micros) -> None:
         """A replica applied the opening of a session. Reports by further replicas are ignored."""
-        self._sessions.setdefault(session, _Session(timeout, now))
+        heard_at = now - MS  # clocks show whole milliseconds
+        self._sessions.setdefault(session, _Session(timeout, heard_at))
 
     def answered(self, session: SessionId, *, sent_at: Micros) -> None:
         """A client got the answer to something that renews its session, sent at `sent_at`."""
