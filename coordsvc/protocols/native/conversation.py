@@ -129,8 +129,9 @@ class NativeConversation(Connection):
             self._replica.touch(self.session, self._replica.now)
 
     def lost(self) -> None:
-        """The connection is gone."""
+        """The connection is gone, and what it had: a read that waits keeps this object."""
         self._stage, self.closed = CLOSED, True
+        self._splitter, self._backlog, self._outbox = FrameSplitter(), None, []
         self._hall.crowd.leave(self)
         self._replica.disconnect(self)
 

@@ -1,5 +1,7 @@
 """The server's side of a native connection, with a real replica behind it."""
 
+import tracemalloc
+
 import msgpack
 import pytest
 from hypothesis import given, settings
@@ -483,3 +485,15 @@ def test_the_close_of_a_session_that_owns_much_waits_behind_its_like(house, monk
     assert (guests[0].hear()[0][:2], guests[1].hear()) == ([serial, codes.OK], [])
     house.now += HOUSEKEEPING_MS
     assert guests[1].hear()[0][:2] == [serial, codes.OK]
+
+
+def test_a_read_that_waits_keeps_nothing_that_its_client_sent_before_it_went(house, guest):
+    guest.read(ops.GET, "/", consistency=ops.SEQUENTIAL, revision=10**9)
+    tracemalloc.start()
+    try:
+        guest.talk.receive_data(encode_frame(bytes(500_000))[:-1], house.now)
+        guest.talk.lost()
+        kept, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert kept < 50 * limits.KIB
