@@ -9,7 +9,8 @@ on before whatever that asks next, so the order of a session's writes holds.
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis, Serial, SessionId
@@ -18,13 +19,18 @@ from coordsvc.replica.ports import Client
 from coordsvc.state.sessions import SessionTable
 
 UNDER_WAY_MS_MAX: Final = 1_000
-"""A close takes room for no longer: it may have been lost, or refused."""
+"""A close that is not done by then may have been lost, with a leader or a link."""
+TRIES_MAX: Final = 10
+"""So often one that has waited is sent: nobody may be left to ask again. Copies do no harm."""
 
 
-class _Close(NamedTuple):
+@dataclass(slots=True)
+class _Close:
     client: Client
     serial: Serial
     command: bytes
+    sent_at: Millis
+    tries_left: int = 0
 
 
 class Closes:
@@ -35,8 +41,8 @@ class Closes:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
         self.waiting: OrderedDict[SessionId, _Close] = OrderedDict()
-        self.under_way: dict[SessionId, Millis] = {}
-        """Since when; only of sessions that own much."""
+        self.under_way: dict[SessionId, _Close] = {}
+        """Only of sessions that own much."""
 
     def hold_back(
         self, client: Client, serial: Serial, command: bytes, sessions: SessionTable, now: Millis
@@ -45,11 +51,13 @@ class Closes:
         session = client.session
         if sessions.owned_by(session) <= limits.OWNED_CLOSED_AT_ONCE_MAX:
             return False
-        may_wait = not (client.pending or session in self.waiting)
+        close = _Close(client, serial, command, now)
+        may_wait = not (client.pending or session in self.waiting or session in self.under_way)
         if may_wait and (self.waiting or self._room(sessions, now) <= 0):
-            self.waiting[session] = _Close(client, serial, command)
+            close.tries_left = TRIES_MAX
+            self.waiting[session] = close
             return True
-        self.under_way[session] = now
+        self.under_way.setdefault(session, close)
         return False
 
     def pass_on(self, session: SessionId, now: Millis) -> None:
@@ -57,24 +65,39 @@ class Closes:
         close = self.waiting.pop(session, None)
         if close is None:
             return
-        self.under_way[session] = now
-        desk = self._desk
-        is_there = desk.attached.get(session) is close.client
-        if not (is_there and desk.submit(close.client, close.serial, close.command)):
+        close.sent_at = now
+        close.tries_left -= 1
+        self.under_way[session] = close
+        desk, client = self._desk, close.client
+        if desk.attached.get(session) is not client or not (
+            close.serial in client.pending or desk.submit(client, close.serial, close.command)
+        ):
             desk.outgoing.append(close.command)
 
-    def go_on(self, sessions: SessionTable, now: Millis) -> None:
-        """Pass on what there is room for; call while a leader is known, or it would be lost."""
+    def go_on(self, sessions: SessionTable, now: Millis, *, is_stopping: bool) -> None:
+        """Pass on what there is room for; call while a leader is known, or it would be lost.
+
+        A replica that `is_stopping` keeps none.
+        """
         room = self._room(sessions, now)
-        while self.waiting and room > 0:
+        while self.waiting and (room > 0 or is_stopping):
             session = next(iter(self.waiting))
             room -= max(sessions.owned_by(session), limits.OWNED_CLOSED_AT_ONCE_MAX)
             self.pass_on(session, now)
 
     def _room(self, sessions: SessionTable, now: Millis) -> int:
-        self.under_way = {
-            session: since
-            for session, since in self.under_way.items()
-            if session in sessions.by_id and now < since + UNDER_WAY_MS_MAX
-        }
+        """Return what those under way leave; what seems lost goes back to the head of the line."""
+        for session, close in list(self.under_way.items()):
+            known = sessions.by_id.get(session)
+            if (
+                known is None
+                or known.ending is not None
+                or close.serial <= known.replies.last_serial
+            ):
+                del self.under_way[session]
+            elif now >= close.sent_at + UNDER_WAY_MS_MAX:
+                del self.under_way[session]
+                if close.tries_left:
+                    self.waiting[session] = close
+                    self.waiting.move_to_end(session, last=False)
         return limits.OWNED_BEING_CLOSED_MAX - sum(map(sessions.owned_by, self.under_way))

@@ -75,8 +75,8 @@ class Replica(Turning):
 
         The client is answered through `decided` when it is applied here, or `refused` at once.
         """
-        if self._closes.waiting:
-            self._closes.pass_on(client.session, self.now)
+        if self.closes.waiting:
+            self.closes.pass_on(client.session, self.now)
             if serial in client.pending:  # of that close: its conversation could not know
                 client.refused(serial, codes.MALFORMED, "that serial is in use")
                 return
@@ -87,7 +87,7 @@ class Replica(Turning):
 
     def submit_close(self, client: Client, serial: Serial, command: bytes) -> None:
         """As `submit`, for the close of the client's session: that may wait behind others."""
-        if not self._closes.hold_back(client, serial, command, self.machine.sessions, self.now):
+        if not self.closes.hold_back(client, serial, command, self.machine.sessions, self.now):
             self.submit(client, serial, command)
 
     def administer(self, op: int, arguments: list[Value], answer: Answer) -> None:

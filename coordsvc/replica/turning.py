@@ -61,7 +61,7 @@ class Turning:
         self.raft = RaftNode(node, settings.raft, recovered.raft, chance=chance, log=log, now=now)
         self.machine = recovered.machine
         self.desk = Desk()
-        self._closes = Closes(self.desk)
+        self.closes = Closes(self.desk)
         self.watches: Watches[Client] = Watches()
         self.liveness = Liveness()
         self._telling = Telling(self, self.desk, self.watches, self.liveness)
@@ -306,7 +306,7 @@ class Turning:
         self.members.tick(now, time_ms, self._effects)
         if self.desk.pending_bytes or self.desk.resuming:
             self._see_to_who_waits(now)
-        if (self._closes.waiting or self._closes.under_way) and self.raft.leader is not None:
+        if (self.closes.waiting or self.closes.under_way) and self.raft.leader is not None:
             self._see_to_closes(now)
         if self.leading:
             self.reads.doubt_from, self.reads.told_from = self.raft.quorum_owes_from(now), -1
@@ -326,8 +326,8 @@ class Turning:
 
     def _see_to_closes(self, now: Millis) -> None:
         """A session whose close waits does not lapse meanwhile: its locks would be delayed."""
-        self._closes.go_on(self.machine.sessions, now)
-        for session in self._closes.waiting:
+        self.closes.go_on(self.machine.sessions, now, is_stopping=self.stopping)
+        for session in self.closes.waiting:
             self.touch(session, now)
 
     def _see_to_who_waits(self, now: Millis) -> None:

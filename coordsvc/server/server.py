@@ -49,6 +49,7 @@ COMMIT_NEWS_MS: Final = 10
 """A follower without clients hears of a commit within so long; one with clients at once. Under load
 the next append tells it before that: a shorter wait costs the leader a timer for each batch."""
 HAND_OVER_S: Final = 2.0  # a stopping leader waits at most so long for its successor
+FINISH_CLOSES_MS: Final = 2_000  # time to send them again, if they went to the old leader
 SEND_AWAY_MS: Final = 3_000  # clients that a stopping node still has by then go all at once
 
 
@@ -218,6 +219,7 @@ class Server:
         """Hand leadership over, say goodbye to clients, close the doors, finish the log."""
         self.replica.stopping = True
         await self._hand_over()
+        await self._finish_closes()
         await self._send_clients_away()
         await self.clients.close()
         await asyncio.sleep(0)
@@ -229,6 +231,14 @@ class Server:
         self.collector.close()
         await self.driver.close()
         self.folder.close()
+
+    async def _finish_closes(self) -> None:
+        """Those of sessions that wait here: their clients may be gone, and nobody else has them."""
+        closes, until = self.replica.closes, monotonic_ms() + FINISH_CLOSES_MS
+        while closes.waiting or closes.under_way:
+            if monotonic_ms() >= until:
+                return
+            await asyncio.sleep(0.01)  # no event tells
 
     async def _send_clients_away(self) -> None:
         """A share in each round: the rest are served meanwhile, and hear who leads now."""

@@ -33,7 +33,7 @@ def visit(seed: int) -> int:
     return visits.closed
 
 
-@pytest.mark.parametrize("seed", range(1, 21))
+@pytest.mark.parametrize("seed", [*range(1, 21), 194, 243])
 def test_every_promise_is_kept(seed: int) -> None:
     assert visit(seed)
 
@@ -45,6 +45,6 @@ def test_a_close_that_is_overtaken_is_found(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_a_close_that_waits_for_ever_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Closes, "go_on", lambda *_: None)
+    monkeypatch.setattr(Closes, "go_on", lambda *_, **__: None)
     with pytest.raises(RunFailed, match="the last reads"):
         list(map(visit, range(1, 21)))

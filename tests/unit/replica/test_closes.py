@@ -5,7 +5,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers
-from coordsvc.replica.closes import UNDER_WAY_MS_MAX
+from coordsvc.replica.closes import TRIES_MAX, UNDER_WAY_MS_MAX
 from coordsvc.replica.turning import HOUSEKEEPING_MS
 from tests.unit.replica.callers import Door
 from tests.unit.replica.conftest import PASSWORD, FakeClient
@@ -182,7 +182,7 @@ def test_nothing_is_remembered_of_closes_that_never_waited(cluster, at):
     (client,) = owners(cluster, at, 1)
     close(cluster, [client])
     cluster.advance(HOUSEKEEPING_MS)
-    assert not cluster[at]._closes.under_way
+    assert not cluster[at].closes.under_way
 
 
 def test_one_that_was_let_go_on_takes_its_room_until_it_is_done(cluster, at):
@@ -202,4 +202,89 @@ def test_those_that_have_lapsed_meanwhile_go_a_portion_at_a_time_too(cluster, at
     cluster.settle()
     assert not alive(cluster, at, clients)
     cluster.advance(HOUSEKEEPING_MS)
-    assert len(cluster[at]._closes.waiting) == 3
+    assert len(cluster[at].closes.waiting) == 3
+
+
+def lose_what_is_sent(cluster, at):
+    """For a moment, and without a sign."""
+    pair = frozenset({at, cluster.leader})
+    cluster.cut_pairs.add(pair)
+    cluster.advance(2 * HOUSEKEEPING_MS)
+    cluster.heal(*pair)
+
+
+@pytest.mark.parametrize("are_gone", [True, False])
+def test_what_was_lost_with_a_link_is_sent_again(cluster, are_gone):
+    at = cluster.followers[0]
+    clients = owners(cluster, at, 4, timeout_ms=60_000)
+    close(cluster, clients)
+    for client in clients if are_gone else ():
+        cluster[at].disconnect(client)
+    lose_what_is_sent(cluster, at)
+    cluster.advance(UNDER_WAY_MS_MAX + 4 * HOUSEKEEPING_MS)
+    assert not alive(cluster, at, clients)
+
+
+def test_it_is_not_sent_again_without_end_nor_counted_twice(cluster):
+    at = cluster.leader
+    first, stays, goes = owners(cluster, at, 3, timeout_ms=60_000)
+    close(cluster, [first, stays, goes])
+    cluster[at].disconnect(goes)
+    before = cluster[at].raft.last_index
+    for name in cluster.followers:
+        cluster.members[name].slow_disk = True
+    cluster.advance(3 * TRIES_MAX * UNDER_WAY_MS_MAX)
+    assert cluster[at].desk.pending_count() == 1
+    assert cluster[at].raft.last_index - before == 1 + TRIES_MAX
+
+
+def test_who_sends_closes_that_do_nothing_holds_up_nobody(cluster, at):
+    idler, *clients = owners(cluster, at, 4)
+    close(cluster, clients)
+    for _ in range(3):
+        idler.answers.clear()
+        idler.do(ops.CLOSE, serial=1)
+        cluster.advance(HOUSEKEEPING_MS)
+    assert alive(cluster, at, [idler, *clients]) == [idler]
+
+
+def test_a_member_that_stops_keeps_none(cluster, at):
+    clients = owners(cluster, at, 5)
+    close(cluster, clients)
+    cluster[at].stopping = True
+    cluster.advance(HOUSEKEEPING_MS)
+    assert not alive(cluster, at, clients)
+
+
+def test_one_that_seems_lost_is_sent_again_before_the_next_and_given_its_time_anew(cluster):
+    at = cluster.followers[0]
+    clients = owners(cluster, at, 3, timeout_ms=60_000)
+    close(cluster, clients)
+    cluster[at].disconnect(clients[1])
+    lose_what_is_sent(cluster, at)
+    closes = cluster[at].closes
+    while closes.under_way[clients[1].session].tries_left == TRIES_MAX - 1:
+        assert alive(cluster, at, clients) == clients[1:]
+        cluster.advance(1)
+    assert closes.under_way[clients[1].session].sent_at == cluster.now
+
+
+def test_a_copy_from_who_has_come_back_neither_waits_nor_ends_the_tries(cluster):
+    at = cluster.followers[0]
+    clients = owners(cluster, at, 3, timeout_ms=60_000)
+    serial = close(cluster, clients)[1]
+    cluster[at].disconnect(clients[1])
+    lose_what_is_sent(cluster, at)
+    again = FakeClient(cluster[at])
+    cluster[at].attach(again, clients[1].session, PASSWORD)
+    again.do(ops.CLOSE, serial=serial)
+    assert serial in again.pending
+    assert cluster[at].closes.under_way[again.session].tries_left
+
+
+def test_a_session_that_ends_by_ticks_takes_no_room(cluster, at, monkeypatch):
+    monkeypatch.setattr(limits, "EPHEMERALS_AT_ONCE_MAX", MUCH)
+    (large,), (other,) = owners(cluster, at, 1, 10 * MUCH), owners(cluster, at, 1)
+    close(cluster, [large])
+    close(cluster, [other])
+    assert alive(cluster, at, [large, other]) == [large]

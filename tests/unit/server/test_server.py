@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.base.errors import SetupError
 from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.membership import entry_of
@@ -12,6 +13,7 @@ from coordsvc.raft.messages import AppendRequest, HardState, HeartbeatReply, Mem
 from coordsvc.raft.node import Role
 from coordsvc.replica.changes import replacement_of
 from coordsvc.replica.codec import encode_hard_state
+from coordsvc.replica.desk import Desk
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server, listening
 from coordsvc.server.settings.addresses import Address
@@ -376,3 +378,32 @@ async def test_a_node_keeps_a_promise_that_it_gave_under_other_settings(three, o
     assert server.folder.identity.sticky_ms == 400, "it may be restarted once more"
     await starting
     assert server.folder.identity.sticky_ms == noted_ms
+
+
+async def test_a_leader_that_stops_sees_to_the_closes_that_wait(three, monkeypatch):
+    monkeypatch.setattr(limits, "OWNED_CLOSED_AT_ONCE_MAX", 0)
+    monkeypatch.setattr(limits, "OWNED_BEING_CLOSED_MAX", 0)
+    leader = await three.start_all()
+    caller = await Caller.dial(leader)
+    await caller.next(ops.WELCOME)
+    caller.send([ops.CREATE, 1, 1, "/e", b"", ops.EPHEMERAL, False, False, 0, []])
+    assert (await caller.next(1))[1] == codes.OK
+    caller.send([ops.CLOSE, 2, 2])
+    async with asyncio.timeout(5):
+        while not leader.replica.closes.waiting:
+            await asyncio.sleep(0.01)
+    caller.close()
+    monkeypatch.setattr("coordsvc.replica.closes.UNDER_WAY_MS_MAX", 100)
+    outgoing, lost = Desk.take_outgoing, []
+
+    def lose_the_first(desk):
+        commands = outgoing(desk)
+        if desk is leader.replica.desk and not lost:
+            lost.extend(commands)
+            return []
+        return commands
+
+    monkeypatch.setattr(Desk, "take_outgoing", lose_the_first)
+    await three.stop(leader.settings.node)
+    assert lost
+    assert not leader.replica.machine.sessions.by_id
