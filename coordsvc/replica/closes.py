@@ -14,7 +14,8 @@ from typing import Final
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis, Serial, SessionId
-from coordsvc.replica.desk import Desk
+from coordsvc.base.vocabulary import codes
+from coordsvc.replica.desk import NO_ROOM, Desk
 from coordsvc.replica.ports import Client
 from coordsvc.state.sessions import SessionTable
 
@@ -65,14 +66,16 @@ class Closes:
         close = self.waiting.pop(session, None)
         if close is None:
             return
+        is_first = close.tries_left == TRIES_MAX  # of what is pending the desk sends copies
         close.sent_at = now
         close.tries_left -= 1
         self.under_way[session] = close
         desk, client = self._desk, close.client
-        if desk.attached.get(session) is not client or not (
-            close.serial in client.pending or desk.submit(client, close.serial, close.command)
-        ):
+        if desk.attached.get(session) is not client:
             desk.outgoing.append(close.command)
+        elif is_first and not desk.submit(client, close.serial, close.command):
+            desk.outgoing.append(close.command)
+            client.rejected(codes.OVERLOADED, NO_ROOM)  # or its next write could pass this
 
     def go_on(self, sessions: SessionTable, now: Millis, *, is_stopping: bool) -> None:
         """Pass on what there is room for; call while a leader is known, or it would be lost.

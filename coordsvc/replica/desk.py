@@ -24,6 +24,8 @@ TOUCH_MS: Final = 250  # how often a follower tells the leader whom it heard fro
 DOUBT_SHARE: Final = 3
 """A client is kept for such a share of its timeout while the leader may not hear of it."""
 
+NO_ROOM: Final = "too much is waiting for the leader"
+
 Answer: TypeAlias = Callable[[Applied], None]
 
 

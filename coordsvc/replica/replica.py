@@ -13,7 +13,7 @@ from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, Message
 from coordsvc.replica import messages
 from coordsvc.replica.changes import MembersChange
 from coordsvc.replica.codec import internal_command
-from coordsvc.replica.desk import Answer
+from coordsvc.replica.desk import NO_ROOM, Answer
 from coordsvc.replica.effects import LogReset, ReadSnapshot, Restored, StoreChunk
 from coordsvc.replica.gate import Greeting
 from coordsvc.replica.liveness import STOOD_STILL_MS
@@ -77,17 +77,20 @@ class Replica(Turning):
         """
         if self.closes.waiting:
             self.closes.pass_on(client.session, self.now)
+            if self.desk.attached.get(client.session) is not client:  # there was no room for it
+                return
             if serial in client.pending:  # of that close: its conversation could not know
                 client.refused(serial, codes.MALFORMED, "that serial is in use")
                 return
         if not self.desk.submit(client, serial, command):
             # Refusing one and taking the next would change their order; a client that comes
             # back sends all of them again.
-            client.rejected(codes.OVERLOADED, "too much is waiting for the leader")
+            client.rejected(codes.OVERLOADED, NO_ROOM)
 
     def submit_close(self, client: Client, serial: Serial, command: bytes) -> None:
         """As `submit`, for the close of the client's session: that may wait behind others."""
-        if not self.closes.hold_back(client, serial, command, self.machine.sessions, self.now):
+        sessions = self.machine.sessions
+        if self.stopping or not self.closes.hold_back(client, serial, command, sessions, self.now):
             self.submit(client, serial, command)
 
     def administer(self, op: int, arguments: list[Value], answer: Answer) -> None:

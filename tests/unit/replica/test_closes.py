@@ -6,7 +6,9 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.protocols.zookeeper import numbers
 from coordsvc.replica.closes import TRIES_MAX, UNDER_WAY_MS_MAX
+from coordsvc.replica.desk import Desk
 from coordsvc.replica.turning import HOUSEKEEPING_MS
+from coordsvc.state.replies import Replies
 from tests.unit.replica.callers import Door
 from tests.unit.replica.conftest import PASSWORD, FakeClient
 
@@ -288,3 +290,51 @@ def test_a_session_that_ends_by_ticks_takes_no_room(cluster, at, monkeypatch):
     close(cluster, [large])
     close(cluster, [other])
     assert alive(cluster, at, [large, other]) == [large]
+
+
+def test_nor_does_it_take_new_ones_in(cluster, at):
+    clients = owners(cluster, at, 3)
+    cluster[at].stopping = True
+    close(cluster, clients)
+    assert not alive(cluster, at, clients)
+
+
+@pytest.mark.parametrize("asks_on", [False, True])
+def test_who_finds_the_desk_full_is_sent_away_or_its_next_write_could_pass(
+    cluster, at, monkeypatch, asks_on
+):
+    clients = owners(cluster, at, 2)
+    close(cluster, clients)
+    submit, calls = Desk.submit, []
+
+    def full_at_first(*asked):
+        calls.append(asked)
+        return len(calls) > 1 and submit(*asked)
+
+    monkeypatch.setattr(Desk, "submit", full_at_first)
+    if asks_on:
+        clients[1].put("/late")
+    cluster.advance(HOUSEKEEPING_MS)
+    assert clients[1].of("rejected") == [("rejected", codes.OVERLOADED)]
+    assert not alive(cluster, at, clients)
+    assert (cluster[at].desk.pending_count(), cluster[at].desk.pending_bytes) == (0, 0)
+
+
+def test_one_that_was_refused_while_it_waited_anew_is_not_answered_again(cluster, monkeypatch):
+    at = cluster.leader
+    clients = owners(cluster, at, 2, timeout_ms=60_000)
+    serial = close(cluster, clients)[1]
+    for name in cluster.followers:
+        cluster.members[name].slow_disk = True
+    cluster.advance(HOUSEKEEPING_MS)
+    with monkeypatch.context() as patch:
+        patch.setattr(limits, "OWNED_BEING_CLOSED_MAX", 0)
+        patch.setattr(Replies, "make_room", lambda *_: False)
+        cluster.advance(UNDER_WAY_MS_MAX + HOUSEKEEPING_MS)
+        for name in cluster.followers:
+            cluster.members[name].slow_disk = False
+        cluster.settle()
+    assert cluster[at].closes.waiting
+    cluster.advance(2 * HOUSEKEEPING_MS)
+    answers = [code for _, told, code, _ in clients[1].of("decided") if told == serial]
+    assert answers == [codes.TOO_MANY]
