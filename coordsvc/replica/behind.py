@@ -1,7 +1,8 @@
 """Reads for which the state is not far enough: each waits for a revision, and only so long.
 
-Hundreds of thousands may wait, for any revisions. No step takes longer for that: each serves, gives
-up or looks at a share of them. Those of the least revision go first, and else in their order.
+Hundreds of thousands may wait, for any revisions. Each step serves, gives up or looks at a share
+of them; only when half have gone are the rest sorted anew. Those of the least revision go first,
+and else in their order.
 """
 
 from __future__ import annotations
@@ -30,13 +31,15 @@ It stands in two orders. Taken out of one, it stays in the other for a while, wi
 class ReadsBehind:
     """Groups that are confirmed at an index not yet applied, and reads that ask for a revision."""
 
-    __slots__ = ("_by_age", "_places", "_places_before", "by_revision")
+    __slots__ = ("_by_age", "_is_at_it", "_places", "_places_before", "by_revision")
 
     def __init__(self) -> None:
         self.by_revision: list[Group] = []
         """A heap, and always the same list."""
         self._by_age: deque[Group] = deque()
         self._places = self._places_before = 0
+        self._is_at_it = False
+        """Whether `serve` has left ripe ones to the next turn: they are soon gone anyway."""
 
     def add(self, index: Index, give_up: Millis, reads: list[Waiting]) -> None:
         """Keep `reads` until the state reaches `index`; who comes later is given up no sooner."""
@@ -81,6 +84,7 @@ class ReadsBehind:
             reads[:] = later
             if later:
                 kept.append(group)
+        self._is_at_it = room <= 0 and bool(heap) and heap[0][0] <= applied
         for group in kept:
             heappush(heap, group)
 
@@ -104,6 +108,8 @@ class ReadsBehind:
 
     def forget(self, gone: Container[Client]) -> None:
         """Drop the reads of these clients from among the latest; to answer them does no harm."""
+        if self._is_at_it:
+            return
         room = READS_PER_TURN_MAX
         for _, _, _, reads in reversed(self._by_age):
             room -= len(reads) or 1

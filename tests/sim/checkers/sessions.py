@@ -35,8 +35,7 @@ class SessionChecker:
 
     def opened(self, session: SessionId, *, timeout: Micros, now: Micros) -> None:
         """A replica applied the opening of a session. Reports by further replicas are ignored."""
-        heard_at = now - MS  # clocks show whole milliseconds
-        self._sessions.setdefault(session, _Session(timeout, heard_at))
+        self._sessions.setdefault(session, _Session(timeout, now))
 
     def answered(self, session: SessionId, *, sent_at: Micros) -> None:
         """A client got the answer to something that renews its session, sent at `sent_at`."""

@@ -87,6 +87,23 @@ def test_no_step_looks_at_all_who_wait_for_something_else():
     assert Counted.looks < 100
 
 
+def test_who_goes_while_many_are_served_does_not_have_all_of_them_looked_at_in_each_turn():
+    looks = []
+
+    class Counted(Reader):
+        def __hash__(self):
+            looks.append(None)
+            return id(self)
+
+    queue, reader = ReadQueue(), Counted()
+    for number in range(5 * READS_PER_TURN_MAX):
+        queue.add_behind(reader, 1, number, 7, 100)
+    while queue.are_ripe(7):
+        queue.serve(7)
+        queue.forget(Reader())
+    assert (len(reader.served), len(looks)) == (5 * READS_PER_TURN_MAX, 0)
+
+
 def test_who_goes_does_not_have_all_that_wait_looked_at():
     looks = []
 
