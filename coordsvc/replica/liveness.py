@@ -128,4 +128,4 @@ class Liveness:
     def remaining_ms(self, session: SessionId, now: Millis) -> Millis | None:
         """Return how long the session has left if it stays silent; None if not known here."""
         heard = self._heard.get(session)
-        return None if heard is None else max(0, heard + self._timeouts[session] - now)
+        return None if heard is None else max(0, min(heard - now, 0) + self._timeouts[session])

@@ -120,7 +120,7 @@ class Telling:
     ) -> None:
         timeout_ms = self._member.machine.sessions.by_id[session].timeout_ms
         if self._member.leading:
-            self._liveness.opened(session, timeout_ms, now)
+            self._liveness.opened(session, timeout_ms, now + 1)  # `now` is rounded down
         if asker is not None:
             self._desk.attach(asker, session)
             asker.welcomed(session, password, timeout_ms)

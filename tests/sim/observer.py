@@ -69,6 +69,8 @@ class Observer:
         self.snapshots_taken = 0
         self.snapshots_installed = 0
         self.expired = 0
+        self._closes_begun: set[tuple[int, int]] = set()
+        """Session and serial of those that were in time, and are answered by a later entry."""
         self.first_applied: Index = 0
         """The newest entry that any replica has applied."""
         self._world = world
@@ -208,15 +210,21 @@ class Observer:
                 value=_plain(applied.value),
             )
             # A tick answers the close of long ago, also if the session has expired meanwhile.
-            if session not in applied.ended or read_entry(data)[0]:
+            if not (session in applied.ended and (session, serial) in self._closes_begun):
                 self.sessions.applied(session, serial, index, applied.code)
         if index <= self.first_applied:
             return
         self.first_applied = index
         try:
-            _, _, _, request = read_entry(data)
+            asker, asked, _, request = read_entry(data)
         except MalformedCommand:
             return
+        if (
+            request[0] == ops.CLOSE
+            and applied.code == codes.OK
+            and asker in machine.sessions.ending
+        ):
+            self._closes_begun.add((asker, asked))
         self._first_sessions(machine, index, request, applied)
         if request[0] in (ops.BREAK, ops.BREAK_TOKEN) and applied.revision == index:
             self._first_break(request, applied)

@@ -135,6 +135,8 @@ def test_whoever_asked_for_a_session_is_attached_to_it(telling, member, desk, li
     assert asker.told == [("welcomed", 1, b"p" * 16, 5_000)]
     assert desk.attached == {1: asker}
     assert liveness.remaining_ms(1, 0) == (5_000 if member.leading else None)
+    # It may have been opened at the very end of that millisecond.
+    assert liveness.remaining_ms(1, 5_000) == (1 if member.leading else None)
     telling.tell(Applied(0, 5, codes.OK, 9, True, ended=(1,)), 0)
     assert liveness.remaining_ms(1, 0) is None
 
