@@ -14,7 +14,7 @@ from coordsvc.offline.inspection import FolderReport
 from coordsvc.raft.messages import COMMAND, HardState, SnapshotMeta
 from coordsvc.replica.codec import Names, decode_meta, encode_hard_state, names_in
 from coordsvc.replica.restoration import restoration
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshot_format import Checker

@@ -9,9 +9,8 @@ from coordsvc.base.errors import VersionUnknown
 from coordsvc.base.ids import Index, Millis
 from coordsvc.raft.messages import COMMAND, NOOP, RAFTS_OWN
 from coordsvc.raft.node import RaftNode
-from coordsvc.replica.checkpoints import Checkpoints
-from coordsvc.replica.desk import Desk
-from coordsvc.replica.reads import ReadQueue
+from coordsvc.replica.health.checkpoints import Checkpoints
+from coordsvc.replica.sessions.desk import Desk
 from coordsvc.replica.telling import Telling
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
@@ -46,13 +45,13 @@ class Applying:
         self.seen_by: Callable[[StateMachine], tuple[Apply, Skip]] | None = None
         """Return what to call in place of the machine's own: how a test sees every entry."""
 
-    def put_off(self, applied: Index, commit: Index, desk: Desk, reads: ReadQueue) -> None:
+    def put_off(self, applied: Index, commit: Index, desk: Desk, *, reads_wait: bool) -> None:
         """Let a follower's entries gather, if there is nobody who could see the difference.
 
         One by one they cost it several times what they cost together. Whoever comes, and
         housekeeping, set `due` back to 0.
         """
-        seen = desk.connected or desk.administered or reads.behind or applied < commit
+        seen = desk.connected or desk.administered or reads_wait or applied < commit
         self.due = 0 if seen else applied + PUT_OFF_MAX
 
     def apply(self, machine: StateMachine, commit: Index, now: Millis) -> None:

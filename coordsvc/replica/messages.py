@@ -121,7 +121,7 @@ class RebuildRequest:
 
 @dataclass(frozen=True, slots=True)
 class MembersRequest:
-    """Ask the leader to change the membership, as in `replica.changes.MembersChange`.
+    """Ask the leader to change the membership, as in `replica.members.changes.MembersChange`.
 
     It is answered by a MembersReply with the same token, `patience_ms` later at the latest.
     """

@@ -8,7 +8,7 @@ from coordsvc.raft.messages import Entry, HardState, Membership, SnapshotMeta
 from coordsvc.raft.node import RecoveredRaft
 from coordsvc.replica.codec import decode_hard_state, rebuild_log
 from coordsvc.replica.settings import Recovered
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state import versions
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage import segment

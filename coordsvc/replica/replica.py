@@ -11,16 +11,16 @@ from coordsvc.base.values import Value
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, Message, SnapshotMeta
 from coordsvc.replica import messages
-from coordsvc.replica.changes import MembersChange
 from coordsvc.replica.codec import internal_command
-from coordsvc.replica.desk import NO_ROOM, Answer
 from coordsvc.replica.effects import LogReset, ReadSnapshot, Restored, StoreChunk
-from coordsvc.replica.gate import Greeting
-from coordsvc.replica.liveness import STOOD_STILL_MS
-from coordsvc.replica.members import MembersAnswer
+from coordsvc.replica.members.changes import MembersChange
+from coordsvc.replica.members.gate import Greeting
+from coordsvc.replica.members.members import MembersAnswer
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
-from coordsvc.replica.reads import READ_PATIENCE_MS, is_served_at_once
+from coordsvc.replica.reads.queue import READ_PATIENCE_MS, is_served_at_once
+from coordsvc.replica.sessions.desk import NO_ROOM, Answer
+from coordsvc.replica.sessions.liveness import STOOD_STILL_MS
 from coordsvc.replica.turning import Turning
 from coordsvc.state.sessions import ZOOKEEPER_CLIENT
 

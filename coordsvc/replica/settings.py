@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from coordsvc.base import limits
 from coordsvc.raft.messages import MemberInfo
 from coordsvc.raft.node import RaftSettings, RecoveredRaft
-from coordsvc.replica.compaction import CompactionSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 from coordsvc.state.machine import StateMachine
 
 

@@ -8,9 +8,9 @@ from typing import Final, Protocol
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis, SessionId
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.replica.desk import Desk
-from coordsvc.replica.liveness import Liveness
 from coordsvc.replica.ports import Client
+from coordsvc.replica.sessions.desk import Desk
+from coordsvc.replica.sessions.liveness import Liveness
 from coordsvc.state.events import Event
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied

@@ -14,27 +14,27 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import RaftNode
 from coordsvc.raft.ready import NOTHING, Ready
 from coordsvc.replica.applying import Applying
-from coordsvc.replica.closes import Closes
-from coordsvc.replica.cluster_time import ClusterTime
 from coordsvc.replica.codec import EntryEncoder
-from coordsvc.replica.compaction import Compaction
-from coordsvc.replica.confirming import Confirmations
-from coordsvc.replica.desk import Desk
-from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects
-from coordsvc.replica.health import Health
-from coordsvc.replica.heirs import heir_of
-from coordsvc.replica.liveness import STOOD_STILL_MS, Liveness
-from coordsvc.replica.members import Members
+from coordsvc.replica.health.health import Health
+from coordsvc.replica.members.heirs import heir_of
+from coordsvc.replica.members.members import Members
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.ports import Client
-from coordsvc.replica.proposing import Proposals
-from coordsvc.replica.reads import ReadQueue
-from coordsvc.replica.rounds import Rounds
+from coordsvc.replica.reads.confirming import Confirmations
+from coordsvc.replica.reads.queue import ReadQueue
+from coordsvc.replica.reads.rounds import Rounds
+from coordsvc.replica.sessions.closes import Closes
+from coordsvc.replica.sessions.desk import Desk
+from coordsvc.replica.sessions.liveness import STOOD_STILL_MS, Liveness
 from coordsvc.replica.settings import Recovered, ReplicaSettings
-from coordsvc.replica.snapshots import SnapshotTraffic
+from coordsvc.replica.snapshots.compaction import Compaction
+from coordsvc.replica.snapshots.traffic import SnapshotTraffic
 from coordsvc.replica.telling import Telling
-from coordsvc.replica.writing import LogWrites
+from coordsvc.replica.writes.cluster_time import ClusterTime
+from coordsvc.replica.writes.due import DueWork
+from coordsvc.replica.writes.proposing import Proposals
+from coordsvc.replica.writes.writing import LogWrites
 from coordsvc.watch.paths import Watches
 
 HOUSEKEEPING_MS = 50  # not Final: a simulated day makes it longer
@@ -185,7 +185,8 @@ class Turning:
                     self.desk.tell_who_leads(self.raft.leader, self.raft.term)
                 self._log_may_be_long |= machine.revision >= self.snapshots.look_at
                 if self._regime[0] != self.node:
-                    self._applying.put_off(machine.revision, self.decided, self.desk, self.reads)
+                    applied, waiting = machine.revision, bool(self.reads.behind)
+                    self._applying.put_off(applied, self.decided, self.desk, reads_wait=waiting)
                 elif self._due.is_late and self._due.go_on(machine, machine.time_ms):
                     self._more = True
             self.reads.serve(machine.revision)

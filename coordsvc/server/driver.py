@@ -20,7 +20,7 @@ from coordsvc.replica.applying import PUT_OFF_MAX
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
-from coordsvc.replica.vault import SnapshotGoneError, Vault
+from coordsvc.replica.snapshots.vault import SnapshotGoneError, Vault
 from coordsvc.server.counters import Counters
 from coordsvc.server.disk import Job, LogWriter
 from coordsvc.server.process.allocator import trimmer

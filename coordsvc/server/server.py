@@ -21,11 +21,11 @@ from coordsvc.protocols.zookeeper.sasl import DigestMd5
 from coordsvc.raft.membership import Origin, is_sole_voter
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftSettings
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.compaction import CompactionSettings
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.server.certificates import Certificates
 from coordsvc.server.clients.closing import CLOSED_PER_ROUND
 from coordsvc.server.clients.sockets import ClientPort

@@ -19,11 +19,11 @@ from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import AppendRequest, Entry, HardState, Membership, SnapshotMeta
 from coordsvc.raft.node import RaftSettings, RecoveredRaft
 from coordsvc.replica.codec import EntryEncoder
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import Write
 from coordsvc.replica.messages import PeerMessage
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.pages import Pages
 from coordsvc_client.conversation import Conversation

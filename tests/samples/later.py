@@ -5,7 +5,7 @@ from __future__ import annotations
 from coordsvc.offline.inspection import inspect_folder
 from coordsvc.offline.restore import read_backup
 from coordsvc.raft.messages import COMMAND, SnapshotMeta
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.storage.snapshots import SnapshotStore
 
 

@@ -29,7 +29,7 @@ from coordsvc.raft import membership
 from coordsvc.raft import messages as raft
 from coordsvc.raft.messages import HardState, Membership, SnapshotMeta
 from coordsvc.replica.codec import EntryEncoder, encode_hard_state, names_in
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshots import SnapshotStore

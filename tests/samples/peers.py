@@ -5,8 +5,8 @@ from __future__ import annotations
 from coordsvc.raft import messages as raft
 from coordsvc.raft.messages import MemberInfo, Membership, SnapshotMeta
 from coordsvc.replica import messages
-from coordsvc.replica.gate import Greeting
-from coordsvc.replica.knowledge import Knowledge
+from coordsvc.replica.members.gate import Greeting
+from coordsvc.replica.members.knowledge import Knowledge
 from tests.samples import story, story_v2
 
 INFOS = tuple(MemberInfo(*fields) for fields in story_v2.MEMBERS)

@@ -30,8 +30,8 @@ REAL_PAUSE: Final = "integration/test_pause.py::test_"
 REAL_RESTART: Final = "integration/test_restart.py::test_"
 REAL_START_UP: Final = "integration/test_start_up.py::test_"
 TURNING: Final = "unit/replica/test_turning.py::test_"
-REPLICA_DESK: Final = "unit/replica/test_desk.py::test_"
-REPLICA_MEMBERS: Final = "unit/replica/test_members.py::test_"
+REPLICA_DESK: Final = "unit/replica/sessions/test_desk.py::test_"
+REPLICA_MEMBERS: Final = "unit/replica/members/test_members.py::test_"
 REPLICA_RESTORATION: Final = "unit/replica/test_restoration.py::test_"
 SIM_DAY: Final = "sim/test_day.py::test_"
 SIM_PLANTED: Final = "sim/test_planted.py::test_"
@@ -413,7 +413,7 @@ DISK: Final = (
         LAYOUT + "the_folder_of_another_is_refused_and_left_unlocked",
         PEER_CONVERSATION + "a_stranger_is_turned_away_before_any_message_is_looked_at",
         PEER_CONVERSATION + "who_is_turned_away_hears_from_whom_and_why",
-        "unit/replica/test_gate.py::test_a_member_with_another_folder_is_not",
+        "unit/replica/members/test_gate.py::test_a_member_with_another_folder_is_not",
     ),
 )
 

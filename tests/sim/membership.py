@@ -15,7 +15,7 @@ from typing import Final, Protocol
 
 from coordsvc.base.ids import NodeId
 from coordsvc.raft.messages import MemberInfo, Membership
-from coordsvc.replica.changes import MembersChange, MembersOutcome, replacement_of
+from coordsvc.replica.members.changes import MembersChange, MembersOutcome, replacement_of
 from tests.sim.machine import Machine
 from tests.sim.node import SimServer, info_of
 from tests.sim.world import MS, Micros, World

@@ -20,12 +20,12 @@ from coordsvc.protocols.crowd import Crowd
 from coordsvc.protocols.native.hall import Hall
 from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
-from coordsvc.replica.comparing import UNVOUCHED
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot
+from coordsvc.replica.health.comparing import UNVOUCHED
 from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
-from coordsvc.replica.vault import SnapshotGoneError, Vault
+from coordsvc.replica.snapshots.vault import SnapshotGoneError, Vault
 from coordsvc.state.pages import Pages
 from coordsvc.storage.snapshots import SnapshotFile, SnapshotStore, SnapshotWriter
 from coordsvc.storage.wal import WriteAheadLog

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import Final, Protocol
 
 from coordsvc.base.ids import NodeId
-from coordsvc.replica.changes import MembersChange
+from coordsvc.replica.members.changes import MembersChange
 from tests.sim.machine import Machine
 from tests.sim.membership import Memberships, take_in_afresh
 from tests.sim.node import SimServer

@@ -17,21 +17,21 @@ from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import Entry, HardState
 from coordsvc.raft.quorum import Majority
 from coordsvc.raft.ready import Ready
-from coordsvc.replica import writing
-from coordsvc.replica.cluster_time import ClusterTime
 from coordsvc.replica.codec import encode_hard_state
-from coordsvc.replica.comparing import Comparing
-from coordsvc.replica.confirming import Confirmations
-from coordsvc.replica.desk import Desk
-from coordsvc.replica.due import DueWork
 from coordsvc.replica.effects import Effects
-from coordsvc.replica.gate import Gate
-from coordsvc.replica.liveness import Liveness
-from coordsvc.replica.reads import ReadQueue
+from coordsvc.replica.health.comparing import Comparing
+from coordsvc.replica.members.gate import Gate
+from coordsvc.replica.reads.confirming import Confirmations
+from coordsvc.replica.reads.queue import ReadQueue
 from coordsvc.replica.replica import Replica
-from coordsvc.replica.snapshots import SnapshotTraffic
+from coordsvc.replica.sessions.desk import Desk
+from coordsvc.replica.sessions.liveness import Liveness
+from coordsvc.replica.snapshots.traffic import SnapshotTraffic
 from coordsvc.replica.telling import Telling
-from coordsvc.replica.writing import LogWrites
+from coordsvc.replica.writes import writing
+from coordsvc.replica.writes.cluster_time import ClusterTime
+from coordsvc.replica.writes.due import DueWork
+from coordsvc.replica.writes.writing import LogWrites
 from coordsvc.state import transactions, versions
 from coordsvc.state.expiry import Deadlines
 from coordsvc.state.history import History

@@ -14,9 +14,9 @@ from coordsvc.base import limits
 from coordsvc.base.ids import Index, NodeId
 from coordsvc.base.vocabulary import ops
 from coordsvc.raft.node import RaftSettings
-from coordsvc.replica import checkpoints
-from coordsvc.replica.compaction import CompactionSettings
+from coordsvc.replica.health import checkpoints
 from coordsvc.replica.settings import ReplicaSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 from coordsvc.state.machine import StateMachine
 from tests.sim.checkers.revisions import check_real_time
 from tests.sim.client import ClientSettings, SimClient

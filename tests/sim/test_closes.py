@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from coordsvc.base import limits
-from coordsvc.replica.closes import Closes
 from coordsvc.replica.replica import Replica
+from coordsvc.replica.sessions.closes import Closes
 from tests.sim.client import ClientSettings
 from tests.sim.run import Run, Tuning
 from tests.sim.verdicts import RunFailed

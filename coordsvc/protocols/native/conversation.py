@@ -41,8 +41,8 @@ from coordsvc.protocols.native.reads import (
 )
 from coordsvc.protocols.native.sender import authenticated, has_moved, signed
 from coordsvc.replica.codec import command_prefix
-from coordsvc.replica.disk_room import grows
-from coordsvc.replica.reads import is_served_at_once
+from coordsvc.replica.health.disk_room import grows
+from coordsvc.replica.reads.queue import is_served_at_once
 from coordsvc.state import plain, versions
 from coordsvc.state.acl import Who, who_at
 from coordsvc.state.foreign import fault_of

@@ -16,8 +16,8 @@ from coordsvc.raft import messages as raft
 from coordsvc.raft.membership import info_fields, info_from
 from coordsvc.raft.messages import AppendReply, AppendRequest
 from coordsvc.replica import messages
-from coordsvc.replica.changes import Fault
 from coordsvc.replica.codec import EntryEncoder, decode_entries, meta_fields, meta_from
+from coordsvc.replica.members.changes import Fault
 from coordsvc.replica.messages import PeerMessage
 
 # What msgpack hands out before the decoder of its kind has looked at it: whatever does not fit

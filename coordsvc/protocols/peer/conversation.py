@@ -30,8 +30,8 @@ from coordsvc.base.ids import Index, NodeId
 from coordsvc.protocols.peer import codec
 from coordsvc.raft.messages import MemberInfo
 from coordsvc.replica.codec import EntryEncoder
-from coordsvc.replica.gate import Greeting
-from coordsvc.replica.knowledge import Knowledge
+from coordsvc.replica.members.gate import Greeting
+from coordsvc.replica.members.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal, PeerMessage
 
 MAGIC: Final = "coordsvc-peer"
@@ -52,7 +52,7 @@ class PeerIdentity:
 
 
 class Doorkeeper(Protocol):
-    """Who knows the membership: `replica.gate.Gate`."""
+    """Who knows the membership: `replica.members.gate.Gate`."""
 
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""

@@ -16,8 +16,8 @@ from coordsvc.protocols.zookeeper.records import (
     pack_connect_response,
     read_connect_request,
 )
-from coordsvc.replica.desk import DOUBT_SHARE
 from coordsvc.replica.ports import Client
+from coordsvc.replica.sessions.desk import DOUBT_SHARE
 from coordsvc.state.sessions import ZOOKEEPER_CLIENT
 
 

@@ -37,7 +37,7 @@ from coordsvc.protocols.zookeeper.writes import (
     request_of,
 )
 from coordsvc.replica.codec import command_prefix
-from coordsvc.replica.desk import TOUCH_MS
+from coordsvc.replica.sessions.desk import TOUCH_MS
 from coordsvc.state.acl import Who
 from coordsvc.state.results import Applied
 

@@ -17,8 +17,8 @@ from typing import Final
 from coordsvc.base.ids import Index, NodeId
 from coordsvc.protocols.zookeeper.operators.facts import MemberFacts
 from coordsvc.raft.messages import MemberInfo, Membership
-from coordsvc.replica.changes import MembersChange
-from coordsvc.replica.members import MembersView
+from coordsvc.replica.members.changes import MembersChange
+from coordsvc.replica.members.members import MembersView
 
 PARTICIPANT: Final = "participant"
 OBSERVER: Final = "observer"

@@ -13,7 +13,7 @@ from coordsvc.protocols.zookeeper.hall import ZooKeeperHall
 from coordsvc.protocols.zookeeper.jute import JuteError, Reader
 from coordsvc.protocols.zookeeper.later import Later
 from coordsvc.protocols.zookeeper.reads import config_at
-from coordsvc.replica.changes import ANY_REVISION, Fault, MembersChange, MembersOutcome
+from coordsvc.replica.members.changes import ANY_REVISION, Fault, MembersChange, MembersOutcome
 from coordsvc.replica.ports import Client
 from coordsvc.state import acl
 from coordsvc.state.acl import Who

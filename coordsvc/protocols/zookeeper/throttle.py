@@ -13,8 +13,8 @@ from typing import Final, Protocol
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
 from coordsvc.protocols.crowd import Asker
-from coordsvc.replica.desk import TOUCH_MS
-from coordsvc.replica.waiting import SMALL_BYTES
+from coordsvc.replica.sessions.desk import TOUCH_MS
+from coordsvc.replica.sessions.waiting import SMALL_BYTES
 
 PASSING_BYTES: Final = 2 * limits.KIB
 """A small write behind no more than this of its own connection does not wait: a lock, a release."""

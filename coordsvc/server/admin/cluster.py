@@ -12,7 +12,7 @@ from coordsvc.base.errors import Refused
 from coordsvc.base.ids import NodeId
 from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import PeerView
-from coordsvc.replica.members import MemberView
+from coordsvc.replica.members.members import MemberView
 from coordsvc.server.admin.access import Access, changing
 from coordsvc.server.admin.asking import body_of, text_in
 from coordsvc.server.admin.problems import Problem

@@ -12,14 +12,14 @@ from aiohttp import web
 
 from coordsvc.base.ids import Index
 from coordsvc.raft.messages import MemberInfo
-from coordsvc.replica.changes import (
+from coordsvc.replica.members.changes import (
     ANY_REVISION,
     Fault,
     MembersChange,
     MembersOutcome,
     replacement_of,
 )
-from coordsvc.replica.members import MemberView
+from coordsvc.replica.members.members import MemberView
 from coordsvc.server.admin.access import Access, changing, require_caller
 from coordsvc.server.admin.asking import body_of, malformed, number_in, number_of, text_in
 from coordsvc.server.admin.problems import Problem

@@ -32,7 +32,7 @@ from coordsvc.protocols.zookeeper.operators.facts import (
 from coordsvc.protocols.zookeeper.operators.meter import Meter
 from coordsvc.protocols.zookeeper.operators.words import WORDS, answer
 from coordsvc.raft.progress import Flow
-from coordsvc.replica.members import MembersView
+from coordsvc.replica.members.members import MembersView
 from coordsvc.server.clients.listening import BACKLOG
 from coordsvc.server.driver import monotonic_ms, wall_ms
 from coordsvc.server.overview.datasize import DataSize

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from coordsvc.base.ids import NodeId
 from coordsvc.raft.messages import MemberInfo
-from coordsvc.replica.members import Members
+from coordsvc.replica.members.members import Members
 from coordsvc.server.settings.addresses import Address, Member, address_of
 
 

@@ -15,9 +15,9 @@ from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity
 from coordsvc.raft.messages import COMMAND, HardState, MemberInfo, Membership, SnapshotMeta
 from coordsvc.raft.node import RaftNode, RaftSettings, RecoveredRaft
 from coordsvc.replica.codec import EntryEncoder, decode_meta, names_in
-from coordsvc.replica.gate import Gate
+from coordsvc.replica.members.gate import Gate
 from coordsvc.replica.recover import recover
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state import quota, versions
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage.layout import DataFolder

@@ -20,7 +20,7 @@ from coordsvc.offline.repair import Action, mend, plan_of
 from coordsvc.raft.messages import COMMAND, HardState, Membership
 from coordsvc.replica.codec import encode_hard_state
 from coordsvc.replica.recover import recover
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.storage.inspection import examine_log
 from coordsvc.storage.layout import DataFolder
 from coordsvc.storage.snapshots import SnapshotStore

@@ -5,10 +5,10 @@ import random
 from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.messages import HardState, Membership, SnapshotMeta
 from coordsvc.raft.node import RaftSettings, RecoveredRaft
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import Write
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import Recovered, ReplicaSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 from coordsvc.state import versions
 from coordsvc.state.machine import StateMachine
 

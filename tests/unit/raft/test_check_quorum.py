@@ -6,7 +6,7 @@ import pytest
 
 from coordsvc.raft.messages import Heartbeat, HeartbeatReply
 from coordsvc.raft.node import Role
-from coordsvc.replica.desk import DOUBT_SHARE
+from coordsvc.replica.sessions.desk import DOUBT_SHARE
 from tests.scripts.raft_single import LATE, node_of, sent
 from tests.unit.raft.test_leader import leader
 

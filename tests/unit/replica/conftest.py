@@ -14,12 +14,12 @@ from coordsvc.raft.membership import Origin
 from coordsvc.raft.messages import MemberInfo, Membership
 from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.codec import command_prefix
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.effects import LogReset, Write
 from coordsvc.replica.recover import recover
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.settings import ReplicaSettings
-from coordsvc.replica.vault import SnapshotGoneError, Vault
+from coordsvc.replica.snapshots.compaction import CompactionSettings
+from coordsvc.replica.snapshots.vault import SnapshotGoneError, Vault
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog
 from tests.sim.disk import SimFiles

@@ -1,7 +1,7 @@
 """What tests of differing states share."""
 
 from coordsvc.replica import messages
-from coordsvc.replica.comparing import COMPARE_MS
+from coordsvc.replica.health.comparing import COMPARE_MS
 
 
 def fill(cluster, client, count):

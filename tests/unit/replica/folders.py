@@ -11,8 +11,8 @@ from itertools import combinations, product
 
 from coordsvc.raft.messages import AppendReply, AppendRequest, HeartbeatReply, Membership, VoteReply
 from coordsvc.raft.node import RaftSettings, Role
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.settings import ReplicaSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 from tests.unit.replica.conftest import Cluster, Member
 
 TICK_MS = 100

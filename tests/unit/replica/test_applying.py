@@ -9,8 +9,8 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.raft.messages import COMMAND, NOOP
 from coordsvc.replica import applying as module
 from coordsvc.replica.applying import Applying
-from coordsvc.replica.checkpoints import Checkpoints
 from coordsvc.replica.codec import internal_command
+from coordsvc.replica.health.checkpoints import Checkpoints
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.results import Applied
 
@@ -85,7 +85,7 @@ class Busy:
 
 @pytest.mark.parametrize("sign", [1, -1], ids=["done", "undone"])
 def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, monkeypatch, sign):
-    monkeypatch.setattr("coordsvc.replica.checkpoints.CHECKPOINT_EVERY", 4)
+    monkeypatch.setattr("coordsvc.replica.health.checkpoints.CHECKPOINT_EVERY", 4)
     much = sign * (module.CHANGES_PER_TURN_MAX + 1)
     machine = Busy(1, much, 0, much, 1, 2, 2, 0, 1)
     applying = Applying(Log(9), told, checkpoints)
@@ -98,7 +98,7 @@ def test_entries_that_change_very_much_do_not_share_a_turn(told, checkpoints, mo
 
 
 def test_the_digest_is_noted_at_each_checkpoint(told, checkpoints, monkeypatch):
-    monkeypatch.setattr("coordsvc.replica.checkpoints.CHECKPOINT_EVERY", 4)
+    monkeypatch.setattr("coordsvc.replica.health.checkpoints.CHECKPOINT_EVERY", 4)
     machine, other = StateMachine(), StateMachine()
     applying = Applying(Log(10), told, checkpoints)
     for commit in (3, 5, 10):
@@ -112,11 +112,10 @@ def test_the_digest_is_noted_at_each_checkpoint(told, checkpoints, monkeypatch):
 @pytest.mark.parametrize("looking", ["connected", "administered", "behind", None])
 def test_entries_gather_only_where_nobody_looks(told, checkpoints, looking):
     applying = Applying(Log(10), told, checkpoints)
-    names = ("connected", "administered", "behind")
-    here = SimpleNamespace(**{name: name == looking for name in names})
-    applying.put_off(7, 7, here, here)
+    desk = SimpleNamespace(**{name: name == looking for name in ("connected", "administered")})
+    applying.put_off(7, 7, desk, reads_wait=looking == "behind")
     assert applying.due == (0 if looking else 7 + module.PUT_OFF_MAX)
-    applying.put_off(7, 8, here, here)
+    applying.put_off(7, 8, desk, reads_wait=looking == "behind")
     assert applying.due == 0, "they are being applied already"
 
 

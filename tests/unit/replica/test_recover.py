@@ -8,7 +8,7 @@ from coordsvc.base.errors import CorruptData
 from coordsvc.raft.messages import NOOP, HardState, Membership, SnapshotMeta
 from coordsvc.replica.codec import EntryEncoder, encode_hard_state
 from coordsvc.replica.recover import recover
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog

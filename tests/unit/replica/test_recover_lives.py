@@ -7,7 +7,7 @@ import pytest
 from coordsvc.raft.messages import NOOP, Membership, SnapshotMeta
 from coordsvc.replica.codec import EntryEncoder
 from coordsvc.replica.recover import recover
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.state.machine import StateMachine
 from coordsvc.storage.snapshots import SnapshotStore
 from coordsvc.storage.wal import WriteAheadLog

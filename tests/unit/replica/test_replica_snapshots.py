@@ -8,8 +8,8 @@ from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
 from coordsvc.replica.effects import Effects
-from coordsvc.replica.health import MEND_MS
-from coordsvc.replica.transfer import PATIENCE_MS
+from coordsvc.replica.health.health import MEND_MS
+from coordsvc.replica.snapshots.transfer import PATIENCE_MS
 from tests.unit.replica.conftest import FakeClient
 
 

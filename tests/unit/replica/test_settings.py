@@ -2,8 +2,8 @@
 
 from coordsvc.base import limits
 from coordsvc.raft.node import RaftSettings
-from coordsvc.replica.compaction import CompactionSettings
 from coordsvc.replica.settings import ReplicaSettings
+from coordsvc.replica.snapshots.compaction import CompactionSettings
 
 
 def test_what_is_not_chosen_is_safe():

@@ -5,8 +5,8 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica.codec import internal_command
-from coordsvc.replica.desk import Desk
-from coordsvc.replica.liveness import Liveness
+from coordsvc.replica.sessions.desk import Desk
+from coordsvc.replica.sessions.liveness import Liveness
 from coordsvc.replica.telling import TOLD_PER_CHANGE, Telling
 from coordsvc.state.events import Event, LockChange
 from coordsvc.state.machine import StateMachine

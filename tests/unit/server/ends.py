@@ -7,8 +7,8 @@ from coordsvc.protocols.peer import codec
 from coordsvc.protocols.peer.conversation import PeerConversation, PeerIdentity
 from coordsvc.raft.messages import Heartbeat, MemberInfo
 from coordsvc.replica.codec import EntryEncoder
-from coordsvc.replica.gate import Greeting
-from coordsvc.replica.knowledge import Knowledge
+from coordsvc.replica.members.gate import Greeting
+from coordsvc.replica.members.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal
 from coordsvc.server.peers.links import PeerLinks
 from coordsvc.server.settings.addresses import Address

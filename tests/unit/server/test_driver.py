@@ -17,10 +17,10 @@ from coordsvc.base.vocabulary import ops
 from coordsvc.raft.messages import Membership, SnapshotMeta
 from coordsvc.raft.node import RaftSettings
 from coordsvc.replica.codec import internal_command
-from coordsvc.replica.compaction import Compaction, CompactionSettings
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk, TakeSnapshot, Write
 from coordsvc.replica.settings import ReplicaSettings
-from coordsvc.replica.vault import Vault
+from coordsvc.replica.snapshots.compaction import Compaction, CompactionSettings
+from coordsvc.replica.snapshots.vault import Vault
 from coordsvc.server import driver
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import GATHERING_TURNS_MAX, LATE_MS, Driver, monotonic_ms

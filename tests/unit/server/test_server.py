@@ -11,9 +11,9 @@ from coordsvc.base.ports import SilentLogger
 from coordsvc.raft.membership import entry_of
 from coordsvc.raft.messages import AppendRequest, HardState, HeartbeatReply, Membership, VoteRequest
 from coordsvc.raft.node import Role
-from coordsvc.replica.changes import replacement_of
 from coordsvc.replica.codec import encode_hard_state
-from coordsvc.replica.desk import Desk
+from coordsvc.replica.members.changes import replacement_of
+from coordsvc.replica.sessions.desk import Desk
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.server import Server, listening
 from coordsvc.server.settings.addresses import Address
@@ -393,7 +393,7 @@ async def test_a_leader_that_stops_sees_to_the_closes_that_wait(three, monkeypat
         while not leader.replica.closes.waiting:
             await asyncio.sleep(0.01)
     caller.close()
-    monkeypatch.setattr("coordsvc.replica.closes.UNDER_WAY_MS_MAX", 100)
+    monkeypatch.setattr("coordsvc.replica.sessions.closes.UNDER_WAY_MS_MAX", 100)
     outgoing, lost = Desk.take_outgoing, []
 
     def lose_the_first(desk):

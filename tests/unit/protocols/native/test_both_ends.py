@@ -4,7 +4,7 @@ import pytest
 
 from coordsvc.protocols.native.conversation import NativeConversation
 from coordsvc.protocols.native.hall import Hall
-from coordsvc.replica.checkpoints import CHECKPOINT_EVERY
+from coordsvc.replica.health.checkpoints import CHECKPOINT_EVERY
 from coordsvc.replica.messages import Versions
 from coordsvc.state.pages import Pages
 from coordsvc_client.conversation import Conversation

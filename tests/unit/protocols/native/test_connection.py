@@ -5,7 +5,7 @@ import io
 from coordsvc.base import limits
 from coordsvc.protocols.native.conversation import TAKING_MS
 from coordsvc.protocols.native.reads import Attach
-from coordsvc.replica.behind import GREETINGS_PER_TURN_MAX
+from coordsvc.replica.reads.behind import GREETINGS_PER_TURN_MAX
 from coordsvc.state.events import Event
 from coordsvc_client.wire import ops
 from coordsvc_client.wire.framing import PROGRESS_BYTES, encode_frame

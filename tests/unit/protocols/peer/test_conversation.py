@@ -20,8 +20,8 @@ from coordsvc.protocols.peer.conversation import (
 )
 from coordsvc.raft.messages import Heartbeat, MemberInfo
 from coordsvc.replica.codec import EntryEncoder
-from coordsvc.replica.gate import Greeting
-from coordsvc.replica.knowledge import Knowledge
+from coordsvc.replica.members.gate import Greeting
+from coordsvc.replica.members.knowledge import Knowledge
 from coordsvc.replica.messages import Dismissal, Forward
 from tests.dripping import BODY, drip
 

@@ -18,8 +18,8 @@ from coordsvc.protocols.zookeeper.ensemble import (
 )
 from coordsvc.protocols.zookeeper.operators.facts import MemberFacts
 from coordsvc.raft.messages import MemberInfo, Membership
-from coordsvc.replica.changes import ANY_REVISION, MembersChange
-from coordsvc.replica.members import MembersView, MemberView
+from coordsvc.replica.members.changes import ANY_REVISION, MembersChange
+from coordsvc.replica.members.members import MembersView, MemberView
 
 THREE = Membership(("n1", "n2", "n3"), learners=("n4",))
 

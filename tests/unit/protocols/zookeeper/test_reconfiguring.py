@@ -2,7 +2,7 @@ import pytest
 
 from coordsvc.protocols.zookeeper import numbers, reconfiguring, records
 from coordsvc.protocols.zookeeper.jute import LONG, pack_string
-from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
+from coordsvc.replica.members.changes import Fault, MembersChange, MembersOutcome
 from coordsvc.state.special import CONFIG
 from coordsvc.state.znode import Znode
 from coordsvc_client.wire.identity import digest_of

@@ -10,8 +10,8 @@ from coordsvc.protocols.zookeeper import numbers, records, throttle
 from coordsvc.protocols.zookeeper.connection import THROTTLED_BYTES_MAX
 from coordsvc.protocols.zookeeper.jute import pack_string
 from coordsvc.protocols.zookeeper.throttle import PASSING_BYTES, Throttle
-from coordsvc.replica.desk import TOUCH_MS
-from coordsvc.replica.waiting import SMALL_BYTES
+from coordsvc.replica.sessions.desk import TOUCH_MS
+from coordsvc.replica.sessions.waiting import SMALL_BYTES
 from coordsvc.server.clients.sockets import CONNECTIONS_MAX
 from tests.unit.protocols.zookeeper.conftest import Answer
 

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from coordsvc.raft.messages import MemberInfo
-from coordsvc.replica.changes import Fault, MembersChange, MembersOutcome
+from coordsvc.replica.members.changes import Fault, MembersChange, MembersOutcome
 from tests.unit.server.tls.test_flights import until
 
 PATH = "/v1/cluster/members"

@@ -1,0 +1,1 @@
+"""Snapshots: when one is taken, how it is stored, sent and taken in."""
