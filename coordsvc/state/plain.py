@@ -225,7 +225,7 @@ read_get: Final[Callable[[bytes], tuple[int, Serial, int, Index, str]]] = Decode
         Positive,
         Annotated[int, Meta(ge=ops.LINEARIZABLE, le=ops.STALE)],
         Number,
-        str,
+        Annotated[str, Meta(max_length=limits.PATH_BYTES_MAX)],
     ]
 ).decode
 """Return op, serial, consistency, least revision and path of a GET."""

@@ -331,7 +331,7 @@ class NativeConversation(Connection):
         try:
             read, consistency, min_revision = read_request(op, serial, request)
         except BadReadError as error:
-            self.refused(serial, codes.MALFORMED, str(error))
+            self.refused(serial, error.code, str(error))
             return
         if isinstance(read, Watch):
             if read.asks_the_cluster(consistency, self.session, self._replica.applied):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, final
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Index, Serial, SessionId
 from coordsvc.base.values import Value
 from coordsvc.protocols.native.greeting import Hello
@@ -16,7 +17,11 @@ from coordsvc_client.wire import codes, ops
 
 
 class BadReadError(Exception):
-    """A read that has not the shape of its operation."""
+    """A read that has not the shape of its operation; carries the code to refuse it with."""
+
+    def __init__(self, text: str, code: int = codes.MALFORMED) -> None:
+        super().__init__(text)
+        self.code = code
 
 
 @final
@@ -90,6 +95,8 @@ def read_request(op: int, serial: Serial, request: list[object]) -> tuple[Read |
     for argument, wanted in zip(arguments, shape):  # noqa: B905 - compiled, it is a plain loop so
         if type(argument) not in wanted:
             raise BadReadError(f"{ops.NAMES[op]} does not take a {type(argument).__name__} there")
+        if type(argument) is str and len(argument) > limits.PATH_BYTES_MAX:  # it might wait long
+            raise BadReadError(f"a path has at most {limits.PATH_BYTES_MAX} bytes", codes.BAD_PATH)
     if op == ops.WATCH:
         path, mode, since, with_data = arguments
         assert isinstance(path, str)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from coordsvc.base import limits
 from coordsvc.protocols.native.reads import BadReadError, Read, Watch, answer, read_request
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.pages import Pages
@@ -70,3 +71,20 @@ def test_a_watch_never_falls_behind_the_revision_it_resumes_from():
 def test_a_question_that_was_not_checked_is_our_own_fault():
     with pytest.raises(AssertionError):
         answer(StateMachine(), Pages(), Read(1, 99, []), ())
+
+
+TEXTS = [
+    (op, at) for op in GOOD for at, each in enumerate(GOOD[op]) if isinstance(each, str | None)
+]
+
+
+@pytest.mark.parametrize(("op", "at"), TEXTS)
+@pytest.mark.parametrize("beyond", [0, 1])
+def test_no_read_waits_with_a_text_that_is_longer_than_any_path(guest, op, at, beyond):
+    """Thousands may wait, and each could hold megabytes."""
+    arguments = list(GOOD[op])
+    arguments[at] = "/".ljust(limits.PATH_BYTES_MAX + beyond, "a")
+    serial = guest.read(op, *arguments, consistency=ops.SEQUENTIAL, revision=10**12)
+    assert [each[:2] for each in guest.hear()] == [[serial, codes.BAD_PATH]] * beyond
+    assert bool(guest.house.replica.reads.behind) != beyond
+    assert not guest.talk.closed
