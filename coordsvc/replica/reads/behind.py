@@ -104,6 +104,7 @@ class ReadsBehind:
         if len(self.by_revision) > 2 * len(by_age):  # their revisions may never come
             self.by_revision[:] = [group for group in by_age if group[3]]
             heapify(self.by_revision)
+            self._is_at_it = False  # if the ripe ones are gone, `serve` does not come to say so
         return over
 
     def forget(self, gone: Container[Client]) -> None:

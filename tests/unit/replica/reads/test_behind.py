@@ -240,3 +240,15 @@ def test_nobody_joins_a_group_that_was_taken_out_of_line():
     queue.add_behind(reader, 1, "read", 7, 100)
     queue.serve(7)
     assert reader.served == ["read"]
+
+
+def test_who_goes_is_forgotten_again_when_the_rest_of_the_ripe_ones_was_given_up():
+    queue, reader, gone = ReadQueue(), Reader(), Reader()
+    for number in range(2 * READS_PER_TURN_MAX):
+        queue.add_behind(reader, 1, number, 7, 100)
+    queue.serve(7)
+    queue.tick(100)
+    queue.add_behind(gone, 1, "read", 8, 200)
+    queue.forget(gone)
+    queue.serve(8)
+    assert gone.served == []

@@ -338,3 +338,16 @@ def test_one_that_was_refused_while_it_waited_anew_is_not_answered_again(cluster
     cluster.advance(2 * HOUSEKEEPING_MS)
     answers = [code for _, told, code, _ in clients[1].of("decided") if told == serial]
     assert answers == [codes.TOO_MANY]
+
+
+def test_those_that_come_while_a_leader_hands_over_to_stop_are_sent_again(cluster):
+    at = cluster.leader
+    replica, clients = cluster[at], owners(cluster, at, 4, timeout_ms=60_000)
+    replica.stopping = True
+    assert replica.hand_over(cluster.now)
+    for client in clients:
+        client.do(ops.CLOSE)
+        replica.disconnect(client)
+    assert len(replica.closes.under_way) == len(clients), "the stop waits for these"
+    cluster.advance(2 * UNDER_WAY_MS_MAX)
+    assert not alive(cluster, cluster.leader, clients[1:])  # the first found room, and goes once
