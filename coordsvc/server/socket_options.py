@@ -30,6 +30,14 @@ def watch_over(sock: socket.socket, *, idle_s: int, interval_s: int, probes: int
             sock.setsockopt(socket.IPPROTO_TCP, option, value)
 
 
+def probe_after(sock: socket.socket, idle_s: int) -> None:
+    """Change the `idle_s` of a connection that is watched over."""
+    option = getattr(socket, "TCP_KEEPIDLE", None)  # not on every platform
+    if option is not None:
+        with suppress(OSError):  # it is gone, which its transport finds out
+            sock.setsockopt(socket.IPPROTO_TCP, option, idle_s)
+
+
 def bound_unread(sock: socket.socket) -> None:
     """Have a client that is throttled feel it soon; to be called before it has sent much.
 

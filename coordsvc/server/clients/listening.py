@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import os
+import socket
 from collections.abc import Callable
+from itertools import cycle
 from typing import Final
 
 from coordsvc.server.process.descriptors import high_copy, left_for_clients
-from coordsvc.server.socket_options import watch_over
+from coordsvc.server.socket_options import probe_after, watch_over
 from coordsvc.server.tls.turns import SHARES_MAX
 
 BACKLOG: Final = 4_096
@@ -24,6 +26,11 @@ CLIENTS_PER_COPY: Final = 256
 """A further descriptor is spared for so many that clients may have."""
 DESCRIPTORS_PER_COPY: Final = 4
 """Itself, and what it accepts in the turns that it takes to close one that is too many."""
+PROBED_TOGETHER_MAX: Final = 128
+"""So many connections keep the time that they inherit, after which a silent one is probed."""
+PROBED_AFTER_S: Final = range(30, 120)
+"""The others take these in turn. Linux rounds such timers to seconds, and would probe all that came
+together in one go: 10,000 held the cores for up to 60 ms, each minute."""
 
 
 class Listeners:
@@ -35,6 +42,7 @@ class Listeners:
         self._copies: list[asyncio.Server] = []
         self._high_copies: list[int] = []
         """If this process dies, who dials it is refused at once and not after all its clients."""
+        self._probed_after_s = cycle(PROBED_AFTER_S)
 
     @property
     def room(self) -> int:
@@ -65,6 +73,11 @@ class Listeners:
         copies = min(per_turn - 1, self.room // CLIENTS_PER_COPY)
         for listener in list(server.sockets) * copies:
             self._copies.append(await serve(protocol, sock=listener.dup(), backlog=backlog))
+
+    def stagger(self, accepted: socket.socket, *, among: int) -> None:
+        """Have a connection probed at another time than the rest, if it is `among` many."""
+        if among >= PROBED_TOGETHER_MAX:
+            probe_after(accepted, next(self._probed_after_s))
 
     def close(self) -> None:
         """Accept no more."""

@@ -280,8 +280,9 @@ class ClientSocket(asyncio.Protocol):
             return
         transport.set_write_buffer_limits(high=limits.OUTBOX_BYTES_MAX)
         sock = transport.get_extra_info("socket")
-        if sock is not None and not self.secure:
-            self._descriptor = sock.fileno()
+        if sock is not None:
+            port.listeners.stagger(sock, among=len(port.sockets))
+            self._descriptor = -1 if self.secure else sock.fileno()
         self._host = host
         self._address = f"{host}:{peer[1]}" if peer else ""
         port.sockets[self] = None

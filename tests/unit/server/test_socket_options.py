@@ -1,6 +1,6 @@
 import socket
 
-from coordsvc.server.socket_options import bound_unread, watch_over
+from coordsvc.server.socket_options import bound_unread, probe_after, watch_over
 
 
 def test_the_kernel_is_told_how_patient_to_be():
@@ -11,7 +11,8 @@ def test_the_kernel_is_told_how_patient_to_be():
         assert [sock.getsockopt(socket.IPPROTO_TCP, each) for each in options] == [7, 3, 4]
 
 
-def test_it_is_no_error_to_bound_what_is_gone():
+def test_it_is_no_error_to_set_up_what_is_gone():
     sock = socket.socket()
     sock.close()
     bound_unread(sock)
+    probe_after(sock, 30)

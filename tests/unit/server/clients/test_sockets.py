@@ -116,6 +116,15 @@ async def test_the_kernel_finds_out_about_clients_that_are_silently_gone(port):
     writer.close()
 
 
+async def test_many_that_came_together_are_not_probed_together(port, monkeypatch):
+    monkeypatch.setattr("coordsvc.server.clients.listening.PROBED_TOGETHER_MAX", 2)
+    writers = [(await begin(port))[1] for _ in range(5)]
+    kernels = [each._transport.get_extra_info("socket") for each in port.sockets]
+    assert [each.getsockopt(IPPROTO_TCP, TCP_KEEPIDLE) for each in kernels] == [60, 60, 30, 31, 32]
+    for writer in writers:
+        writer.close()
+
+
 async def test_a_conversation_that_is_over_has_its_last_word_and_is_closed(port):
     reader, writer = await dial(port)
     writer.write(b"goodbye")
