@@ -29,6 +29,9 @@ _term_of: Final = itemgetter(0)
 MARK_EVERY: Final = 64
 """So many entries at least lie between two places at which it is noted how many bytes come before:
 to note it at each would cost each replica a thousand instructions an entry."""
+FREED_AT_ONCE_MAX = 8_192  # not Final: the simulator makes it small
+"""Entries, some 2 ms. While a follower is away a leader holds all since its last snapshot, and
+forgets them at the next: to free two million took 0.2 s."""
 
 
 def _bytes_of(entries: Sequence[Entry]) -> int:
@@ -44,6 +47,7 @@ class RaftLog:
         "_batch_first",
         "_bytes",
         "_entries",
+        "_held_from",
         "_marked_bytes",
         "_marks",
         "_writes",
@@ -62,6 +66,8 @@ class RaftLog:
         self.base_term = base_term
         self.base_stamp_ms = base_stamp_ms
         self._entries = list(entries)
+        self._held_from: Index = base_index + 1
+        """The index of `_entries[0]`. Those up to the base are forgotten, and not yet freed."""
         self._base_bytes = self._bytes = 0
         """Bytes of data up to the base, and up to the last entry, from some fixed origin."""
         self._marks = array("q")
@@ -96,14 +102,14 @@ class RaftLog:
         if index == self.base_index:
             return self.base_term
         assert self.base_index < index <= self.last_index, (self.base_index, index)
-        return self._entries[index - self.base_index - 1][0]
+        return self._entries[index - self._held_from][0]
 
     def stamp_at(self, index: Index) -> Millis:
         """Return the stamp of an entry in `base_index <= index <= last_index`."""
         if index == self.base_index:
             return self.base_stamp_ms
         assert self.base_index < index <= self.last_index, (self.base_index, index)
-        return self._entries[index - self.base_index - 1][2]
+        return self._entries[index - self._held_from][2]
 
     def has(self, index: Index, term: Term) -> bool:
         """Tell whether the entry at `index` is known here and has this `term`."""
@@ -113,7 +119,7 @@ class RaftLog:
         """Return the entries `first` .. `last`, both included."""
         assert self.base_index < first, (self.base_index, first)
         assert first - 1 <= last <= self.last_index, (first, last, self.last_index)
-        start = self.base_index + 1
+        start = self._held_from
         return self._entries[first - start : last + 1 - start]
 
     def bytes_between(self, after: Index, last: Index) -> int:
@@ -146,7 +152,7 @@ class RaftLog:
         base, end = self._mark_before(bisect_left(self._marked_bytes, spare))
         while end < spare:
             base += 1
-            end += len(self._entries[base - self.base_index - 1][3])
+            end += len(self._entries[base - self._held_from][3])
         return max(base, through - entries)
 
     def _end(self, index: Index) -> int:
@@ -168,10 +174,10 @@ class RaftLog:
         Everything after it cannot agree with a log that has `term` at `index`. Terms never
         fall along a log, hence the bisection. Not before the base.
         """
-        entries = self._entries
-        bound = max(min(index, self.last_index) - self.base_index, 0)
-        at = bisect_right(entries, term, 0, bound, key=_term_of)
-        return self.base_index + at, entries[at - 1][0] if at else self.base_term
+        start, last = self._held_from, max(min(index, self.last_index), self.base_index)
+        low, high = self.base_index + 1 - start, last + 1 - start
+        agreed = start - 1 + bisect_right(self._entries, term, low, high, key=_term_of)
+        return agreed, self.term_at(agreed)
 
     def append_commands(self, term: Term, stamp_ms: Millis, commands: Sequence[bytes]) -> Index:
         """Append a leader's batch, all with one stamp; return the index of its first."""
@@ -209,7 +215,8 @@ class RaftLog:
 
         What stands here with the same term is the same entry (log matching, thesis 3.5).
         """
-        here = self._entries[base - self.base_index : base - self.base_index + len(entries)]
+        at = base + 1 - self._held_from
+        here = self._entries[at : at + len(entries)]
         for position, (mine, theirs) in enumerate(zip(here, entries, strict=False)):
             if mine[0] != theirs[0]:
                 return position
@@ -222,7 +229,7 @@ class RaftLog:
         marks = bisect_left(self._marks, first)
         del self._marks[marks:]
         del self._marked_bytes[marks:]
-        del self._entries[first - self.base_index - 1 :]
+        del self._entries[first - self._held_from :]
         self.last_index, self._batch_first = first - 1, 0
         self.handed = min(self.handed, self.last_index)
         self.durable = min(self.durable, self.last_index)
@@ -233,7 +240,7 @@ class RaftLog:
     def hand_over(self) -> tuple[Index, list[Entry]]:
         """Return (first index, entries) that the owner must write now."""
         first, last = self.handed + 1, self.last_index
-        entries = self._entries[first - self.base_index - 1 :]
+        entries = self._entries[first - self._held_from :]
         self.handed = last
         if entries:
             self._writes.append((last, entries[-1][0], last))
@@ -264,15 +271,22 @@ class RaftLog:
         marks = bisect_right(self._marks, through)
         del self._marks[:marks]
         del self._marked_bytes[:marks]
-        del self._entries[: through - self.base_index]
         self.base_index = through
         self.handed = max(self.handed, through)
         self.durable = max(self.durable, through)
+        self.free_some()
+
+    def free_some(self) -> None:
+        """Free a portion of what is forgotten; to be called regularly."""
+        if count := min(self.base_index + 1 - self._held_from, FREED_AT_ONCE_MAX):
+            del self._entries[:count]
+            self._held_from += count
 
     def reset(self, index: Index, term: Term, stamp_ms: Millis) -> None:
         """Forget everything; a snapshot that ends at `index` takes its place."""
         self.base_index, self.base_term, self.base_stamp_ms = index, term, stamp_ms
         self._entries, self._marks, self._marked_bytes = [], array("q"), array("q")
         self._base_bytes = self._bytes = self._batch_first = 0
+        self._held_from = index + 1
         self.last_index = self.durable = self.handed = index
         self._writes.clear()

@@ -418,9 +418,10 @@ class RaftNode:
         They are applied up to `through`, durable, and, if this node leads, everybody has them.
         So many of the latest are kept, for a follower that loses its memory or its leader. Who
         needs earlier ones gets a snapshot, and if the newest does not reach `first_index`, the
-        owner has to take one first.
+        owner has to take one first. To be called regularly: it also frees what was forgotten.
         """
         core = self._core
+        core.log.free_some()
         through = min(through, core.log.durable)
         if core.role is LEADER:
             through = min([through, *(p.match for p in self._leader.followers.values())])

@@ -251,6 +251,23 @@ def fitting_by_counting(entries: list[Entry]) -> tuple[int, int]:
     return count, size
 
 
+def _agrees_with_a_new_one(log: RaftLog, entries: list[Entry]) -> None:
+    """What is forgotten and not yet freed must not show."""
+    base = log.base_index
+    new = RaftLog(base, log.base_term, log.base_stamp_ms, entries)
+    assert (log.last_term, log.last_stamp_ms) == (new.last_term, new.last_stamp_ms)
+    assert log.first_conflict(base, entries) == len(entries)
+    for index in range(base, log.last_index + 1):
+        assert (log.term_at(index), log.stamp_at(index)) == (
+            new.term_at(index),
+            new.stamp_at(index),
+        )
+    for index in (0, base, (base + log.last_index) // 2, log.last_index + 1):
+        for term in range(log.last_term + 1):
+            assert log.latest_agreement(index, term) == new.latest_agreement(index, term)
+
+
+@patch.object(raft_log, "FREED_AT_ONCE_MAX", 1)
 @patch.object(raft_log, "MARK_EVERY", 3)
 @patch.object(limits, "APPEND_BYTES_MAX", 12)
 @patch.object(limits, "APPEND_ENTRIES_MAX", 5)
@@ -260,11 +277,12 @@ def test_the_log_does_what_a_plain_list_does(data: st.DataObject) -> None:
     log, twin, base = RaftLog(0, 0, 0, []), [], 0
     term = 1
     for _ in range(data.draw(st.integers(1, 20))):
-        actions = ["append", "append", "truncate", "compact", "hand_over", "reset"]
+        actions = ["append", "append", "truncate", "compact", "hand_over", "reset", "free"]
         action = data.draw(st.sampled_from(actions))
         if action == "append":
             term += data.draw(st.integers(0, 1))
-            fresh = [entry(term, b"x" * n) for n in data.draw(st.lists(st.integers(0, 9)))]
+            sizes = data.draw(st.lists(st.integers(0, 9)))
+            fresh = [entry(term, b"x" * n, at) for at, n in enumerate(sizes, len(twin))]
             log.append(fresh)
             twin += fresh
         elif action == "truncate" and len(twin) > base:
@@ -279,10 +297,14 @@ def test_the_log_does_what_a_plain_list_does(data: st.DataObject) -> None:
             twin += [entry(term)] * data.draw(st.integers(1, 9))
             base = len(twin)
             log.reset(base, term, 0)
+        elif action == "free":
+            log.free_some()
         else:
-            log.hand_over()
+            first, handed = log.hand_over()
+            assert handed == twin[first - 1 :]
         assert log.base_index <= log.durable <= log.handed <= log.last_index == len(twin)
         assert log.slice(base + 1, len(twin)) == twin[base:]
+        _agrees_with_a_new_one(log, twin[base:])
         for after in range(base, len(twin) + 1):
             assert log.bytes_between(after, len(twin)) == sum(len(e[3]) for e in twin[after:])
         kept = log.base_to_keep(len(twin), entries=len(twin), size=20)

@@ -186,6 +186,18 @@ def test_a_leader_keeps_what_a_follower_has_not_got() -> None:
     assert node.first_index == 4
 
 
+def test_what_is_forgotten_at_once_is_freed_in_portions(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coordsvc.raft.log.FREED_AT_ONCE_MAX", 2)
+    node = node_of(1, 1, 1, 1, term=1)
+    lead(node)
+    ack(node, "n2")
+    node.compact(node.snapshot_meta(5))
+    assert node.first_index == 6
+    for held in (3, 1, 0, 0):
+        assert len(node._core.log._entries) == held
+        node.trim(5, entries=0, size=ALL)
+
+
 def test_a_follower_keeps_what_is_asked_for_and_what_is_not_on_disk() -> None:
     node = node_of(1, 1, 1, term=1)
     node.step("n2", AppendRequest(1, 3, 1, 3, [entry(1)] * 2), LATE)
