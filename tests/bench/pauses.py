@@ -42,6 +42,8 @@ PROBE_PAUSE_S = 0.002
 SNAPSHOT_S_MAX = 300.0
 ROUNDS = 3
 SNAPSHOT = "all take a snapshot"
+WITHOUT = "the leader takes one meanwhile"
+"""And with it forgets the entries that it has held for who is left behind."""
 SENDING = "it is sent a snapshot"
 
 Step: TypeAlias = tuple[str, Callable[[], object]]
@@ -118,17 +120,15 @@ def take_snapshot(nodes: Nodes, *names: str) -> None:
         assert nodes.metric(name, SNAPSHOTS) > before[name], "no snapshot was taken"
 
 
-def _take_snapshots(nodes: Nodes) -> None:
+def _take_snapshots(nodes: Nodes, *names: str) -> None:
     """All at once, as they do by themselves; it is over when the log behind them has gone."""
-    take_snapshot(nodes, *nodes.nodes)
+    take_snapshot(nodes, *names)
     time.sleep(AFTERMATH_S)
 
 
 def _leave_behind(nodes: Nodes, generator: LoadGenerator, leader: str, follower: str) -> None:
     nodes.pause(follower)
     generator.run("replace_nodes", addresses=[nodes.address_of(leader)], **_tree(SMALL))
-    take_snapshot(nodes, leader)
-    time.sleep(AFTERMATH_S)
 
 
 def _send_snapshot(nodes: Nodes, leader: str, follower: str) -> None:
@@ -153,10 +153,11 @@ def _steps(nodes: Nodes, generator: LoadGenerator, count: int, rounds: int) -> l
     taking: list[Step] = [
         ("writes", lambda: workloads.run_loop(generator, nodes, writes, seconds=WRITING_S)),
         ("nothing", lambda: time.sleep(IDLE_S)),
-        (SNAPSHOT, lambda: _take_snapshots(nodes)),
+        (SNAPSHOT, lambda: _take_snapshots(nodes, *nodes.nodes)),
     ]
     sending: list[Step] = [
         ("a follower is left behind", lambda: _leave_behind(nodes, generator, leader, follower)),
+        (WITHOUT, lambda: _take_snapshots(nodes, leader)),
         (SENDING, lambda: _send_snapshot(nodes, leader, follower)),
     ]
     return [
@@ -198,7 +199,7 @@ def _tell(seen: list[tuple[str, Seen]], gc_ms: list[float]) -> None:
         ),
     )
     print(verdict("longest pause of any node's collector, ms", [max(gc_ms)], PAUSE_MS_MAX))
-    for step in (SNAPSHOT, SENDING):
+    for step in (SNAPSHOT, WITHOUT, SENDING):
         rounds = [it for name, it in seen if name == step]
         for what, figures, aim in (
             ("slowest read, ms", [it.slowest_read_ms for it in rounds], PAUSE_MS_MAX),
