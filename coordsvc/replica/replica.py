@@ -89,10 +89,10 @@ class Replica(Turning):
 
     def submit_close(self, client: Client, serial: Serial, command: bytes) -> None:
         """As `submit`, for the close of the client's session: that may wait behind others."""
-        if not self.closes.hold_back(client, serial, command, self.machine.sessions, self.now):
+        if not self.closes.hold_back(
+            client, serial, command, self.machine.sessions, now=self.now, is_stopping=self.stopping
+        ):
             self.submit(client, serial, command)
-        elif self.stopping:  # it waits no longer; but it is sent again, and the stop waits for it
-            self.closes.pass_on(client.session, self.now)
 
     def administer(self, op: int, arguments: list[Value], answer: Answer) -> None:
         """Carry out an operator's command; `answer` is called when it is applied here."""

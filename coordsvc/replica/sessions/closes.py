@@ -46,17 +46,30 @@ class Closes:
         """Only of sessions that own much."""
 
     def hold_back(
-        self, client: Client, serial: Serial, command: bytes, sessions: SessionTable, now: Millis
+        self,
+        client: Client,
+        serial: Serial,
+        command: bytes,
+        sessions: SessionTable,
+        *,
+        now: Millis,
+        is_stopping: bool,
     ) -> bool:
-        """Keep the close of an attached client if it must wait; else it is to be submitted."""
+        """Take the close of an attached client if it must wait; else it is to be submitted.
+
+        A replica that `is_stopping` takes it too, and passes it on at once: so it is sent again if
+        the hand-over loses it, and the stop waits for it.
+        """
         session = client.session
         if sessions.owned_by(session) <= limits.OWNED_CLOSED_AT_ONCE_MAX:
             return False
         close = _Close(client, serial, command, now)
         may_wait = not (client.pending or session in self.waiting or session in self.under_way)
-        if may_wait and (self.waiting or self._room(sessions, now) <= 0):
+        if may_wait and (is_stopping or self.waiting or self._room(sessions, now) <= 0):
             close.tries_left = TRIES_MAX
             self.waiting[session] = close
+            if is_stopping:
+                self.pass_on(session, now)
             return True
         self.under_way.setdefault(session, close)
         return False

@@ -340,7 +340,8 @@ def test_one_that_was_refused_while_it_waited_anew_is_not_answered_again(cluster
     assert answers == [codes.TOO_MANY]
 
 
-def test_those_that_come_while_a_leader_hands_over_to_stop_are_sent_again(cluster):
+def test_those_that_come_while_a_leader_hands_over_to_stop_are_sent_again(cluster, monkeypatch):
+    monkeypatch.setattr(limits, "OWNED_BEING_CLOSED_MAX", 2 * MUCH)  # some find room, some none
     at = cluster.leader
     replica, clients = cluster[at], owners(cluster, at, 4, timeout_ms=60_000)
     replica.stopping = True
@@ -350,4 +351,4 @@ def test_those_that_come_while_a_leader_hands_over_to_stop_are_sent_again(cluste
         replica.disconnect(client)
     assert len(replica.closes.under_way) == len(clients), "the stop waits for these"
     cluster.advance(2 * UNDER_WAY_MS_MAX)
-    assert not alive(cluster, cluster.leader, clients[1:])  # the first found room, and goes once
+    assert not alive(cluster, cluster.leader, clients)
