@@ -146,12 +146,16 @@ class PeerLinks:
 
     async def close(self) -> None:
         """Stop dialling and accepting, and close all links."""
+        if self._server is not None:
+            # Python's own loop leaves open what it has just accepted if the server closes first.
+            # A timer wakes us behind that, and a turn later such a caller is a stranger.
+            await asyncio.sleep(0.001)
+            self._server.close()
+            await asyncio.sleep(0)
         tasks = list(self._dialling.values())
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        if self._server is not None:
-            self._server.close()
         for link in list(self.links.values()):
             link.close()
         for stranger in list(self.strangers):
