@@ -242,7 +242,7 @@ class Server:
 
     async def _send_clients_away(self) -> None:
         """A share in each round: the rest are served meanwhile, and hear who leads now."""
-        self.clients.listeners.close()
+        await self.clients.listeners.close()
         desk, until = self.replica.desk, monotonic_ms() + SEND_AWAY_MS
         most: int | None = CLOSED_PER_ROUND
         while most is not None:

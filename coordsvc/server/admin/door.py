@@ -18,6 +18,7 @@ from aiohttp import web
 from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
+from coordsvc.server.accepting import stop_accepting
 from coordsvc.server.admin.cycles import TidyHandler
 from coordsvc.server.tls.contexts import HANDSHAKE, SHUTDOWN_S, Stranger, first_byte
 from coordsvc.server.tls.handshakes import Handshakes
@@ -101,8 +102,7 @@ class Door:
 
     async def close(self) -> None:
         """Let nobody in any more, and end what is under way."""
-        for port in self._ports:
-            port.close()
+        await stop_accepting(self._ports)
         for task in self._agreeing:
             task.cancel()
         for runner in self._runners:

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from itertools import cycle
 from typing import Final
 
+from coordsvc.server.accepting import stop_accepting
 from coordsvc.server.process.descriptors import high_copy, left_for_clients
 from coordsvc.server.socket_options import probe_after, watch_over
 from coordsvc.server.tls.turns import SHARES_MAX
@@ -79,9 +80,8 @@ class Listeners:
         if among >= PROBED_TOGETHER_MAX:
             probe_after(accepted, next(self._probed_after_s))
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Accept no more."""
-        for server in (*self.servers, *self._copies):
-            server.close()
         while self._high_copies:
             os.close(self._high_copies.pop())
+        await stop_accepting([*self.servers, *self._copies])

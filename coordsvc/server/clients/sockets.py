@@ -220,7 +220,7 @@ class ClientPort:
         """Stop accepting, and close every connection."""
         if self._timer is not None:
             self._timer.cancel()
-        self.listeners.close()
+        await self.listeners.close()
         self.strangers.close()
         self._bytes_per_turn = sys.maxsize  # there will not be another one
         self.flush()

@@ -22,6 +22,7 @@ from coordsvc.base.ports import Logger
 from coordsvc.protocols.peer import codec
 from coordsvc.protocols.peer.conversation import BEAT, PeerConversation, PeerIdentity, TurnedAway
 from coordsvc.replica.messages import Dismissal, PeerMessage
+from coordsvc.server.accepting import stop_accepting
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.peers.address_book import AddressBook
 from coordsvc.server.peers.pulse import Pulse
@@ -147,11 +148,7 @@ class PeerLinks:
     async def close(self) -> None:
         """Stop dialling and accepting, and close all links."""
         if self._server is not None:
-            # Python's own loop leaves open what it has just accepted if the server closes first.
-            # A timer wakes us behind that, and a turn later such a caller is a stranger.
-            await asyncio.sleep(0.001)
-            self._server.close()
-            await asyncio.sleep(0)
+            await stop_accepting([self._server])
         tasks = list(self._dialling.values())
         for task in tasks:
             task.cancel()

@@ -96,6 +96,7 @@ async def node(tmp_path, flags):
     yield it
     await it.http.close()
     await it.site.close()
+    await server.clients.close()
     await server.driver.close()
     server.folder.close()
 

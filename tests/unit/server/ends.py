@@ -1,6 +1,8 @@
 """Ends of links between replicas on loopback, and who calls them by hand."""
 
 import asyncio
+import contextlib
+import socket
 
 from coordsvc.base.ports import SilentLogger
 from coordsvc.protocols.peer import codec
@@ -150,3 +152,26 @@ class Stranger:
         async with asyncio.timeout(5):
             while await self.reader.read(1_000):
                 pass
+
+
+async def assert_late_callers_are_hung_up_on(port, close, *, turns):
+    """Call in each turn of the loop until `close`, which begins after so many, has returned."""
+
+    async def close_soon():
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        await close()
+
+    with contextlib.ExitStack() as stack:
+        callers = []
+        closing = asyncio.create_task(close_soon())
+        with contextlib.suppress(ConnectionRefusedError):
+            while not closing.done():
+                caller = socket.create_connection(("127.0.0.1", port), timeout=2)
+                callers.append(stack.enter_context(caller))
+                await asyncio.sleep(0)
+        await closing
+        await asyncio.sleep(0.01)
+        for caller in callers:
+            with contextlib.suppress(ConnectionResetError):
+                assert caller.recv(1) == b""

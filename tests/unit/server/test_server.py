@@ -22,7 +22,7 @@ from coordsvc.storage.wal import WriteAheadLog
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.wire import codes, ops
 from coordsvc_client.wire.framing import FrameSplitter, decode, encode_frame
-from tests.unit.server.ends import Listening
+from tests.unit.server.ends import Listening, assert_late_callers_are_hung_up_on
 
 
 class Caller:
@@ -135,6 +135,12 @@ async def test_three_nodes_elect_a_leader_and_serve_at_each(three):
         assert (await caller.next(ops.WELCOME))[0] == ops.WELCOME
         assert (await caller.put(f"/{server.settings.node}"))[1] == codes.OK
         caller.close()
+
+
+@pytest.mark.parametrize("turns", range(4))
+async def test_a_client_that_calls_just_as_a_node_stops_is_hung_up_on(one, turns):
+    port = (await one.start_all()).settings.client_address.port
+    await assert_late_callers_are_hung_up_on(port, one.close, turns=turns)
 
 
 async def test_a_leader_that_stops_hands_over_and_says_goodbye(three):

@@ -24,6 +24,7 @@ from coordsvc.server.tls.contexts import http_contexts
 from coordsvc.server.tls.turns import AT_LEAST
 from tests.certificates import authority, signed
 from tests.garbage import left_in_cycles
+from tests.unit.server.ends import assert_late_callers_are_hung_up_on
 
 
 @pytest.fixture
@@ -362,3 +363,10 @@ async def test_the_end_of_a_last_answer_waits_for_a_slow_reader(tmp_path, monkey
     answer = await asyncio.to_thread(read_late, door.addresses[0])
     await door.close()
     assert answer.count(b"!") == 50_000
+
+
+@pytest.mark.parametrize("turns", range(4))
+async def test_who_calls_just_as_it_closes_is_hung_up_on(turns):
+    door = Door()
+    await door.open(web.Application(middlewares=[door.attend]), "127.0.0.1", 0)
+    await assert_late_callers_are_hung_up_on(door.addresses[0][1], door.close, turns=turns)

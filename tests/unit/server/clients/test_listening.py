@@ -31,8 +31,7 @@ async def accept(*, secure):
             await asyncio.sleep(0)
     for transport in transports:
         transport.close()
-    listeners.close()
-    await asyncio.sleep(0)
+    await listeners.close()
     try:
         with pytest.raises(ConnectionRefusedError):  # any copy that stayed open would take it
             create_connection(place).close()
@@ -59,7 +58,9 @@ def test_a_connection_inherits_that_the_kernel_watches_over_it(secure):
 
         await listeners.add(Accepted, "127.0.0.1", 0, secure=secure)
         place = listeners.servers[0].sockets[0].getsockname()
-        with contextlib.closing(listeners), create_connection(place):
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_callback(listeners.close)
+            stack.enter_context(create_connection(place))
             with contextlib.closing(await accepted.get()) as transport:
                 option = transport.get_extra_info("socket").getsockopt
                 return option(SOL_SOCKET, SO_KEEPALIVE), option(IPPROTO_TCP, TCP_KEEPIDLE)

@@ -21,7 +21,14 @@ from coordsvc.server.settings.addresses import Address
 from coordsvc.testing.ports import free_ports
 from coordsvc_client.resolver import Resolver
 from tests.name_server import NameServer
-from tests.unit.server.ends import End, FakeGate, Listening, Stranger, finish
+from tests.unit.server.ends import (
+    End,
+    FakeGate,
+    Listening,
+    Stranger,
+    assert_late_callers_are_hung_up_on,
+    finish,
+)
 
 
 @pytest.fixture
@@ -467,27 +474,10 @@ def test_a_call_whose_time_runs_out_as_it_becomes_a_link_is_lost_and_made_again(
 @pytest.mark.parametrize("turns", range(6))
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_who_calls_just_as_the_port_is_closed_is_hung_up_on(ports, run, turns):
-    async def close_soon(links):
-        for _ in range(turns):
-            await asyncio.sleep(0)
-        await links.close()
-
     async def call_and_close():
         b = End("b", ports)
         b.book.places.clear()  # to end its own calls would take a turn too
         await b.start()
-        with contextlib.ExitStack() as stack:
-            callers = []
-            closing = asyncio.create_task(close_soon(b.links))
-            with contextlib.suppress(ConnectionRefusedError):
-                while not closing.done():  # one in each turn
-                    caller = socket.create_connection(("127.0.0.1", b.port), timeout=2)
-                    callers.append(stack.enter_context(caller))
-                    await asyncio.sleep(0)
-            await closing
-            await asyncio.sleep(0.01)
-            for caller in callers:
-                with contextlib.suppress(ConnectionResetError):
-                    assert caller.recv(1) == b""
+        await assert_late_callers_are_hung_up_on(b.port, b.links.close, turns=turns)
 
     run(call_and_close())
