@@ -79,6 +79,7 @@ LOOKS_MAX: Final = 50_000  # at locks, sessions and past events, for one connect
 MEMBERS_MAX: Final = 31  # voters and learners
 APPEND_BYTES_MAX: Final = 1 * MIB  # of one AppendRequest
 APPEND_ENTRIES_MAX: Final = 8_192  # of one AppendRequest: what they cost beside their data
+APPEND_CATCH_UP_ENTRIES: Final = 1_024  # by so many one gains on the log: about 1 ms
 APPENDS_IN_FLIGHT_MAX: Final = 256  # to one follower
 APPENDS_IN_FLIGHT_BYTES_MAX: Final = 4 * MIB  # to one follower, before its answer
 BATCH_BYTES_MAX: Final = 1 * MIB  # of one write to the log

@@ -129,12 +129,15 @@ class RaftLog:
     def fitting(self, first: Index) -> tuple[Index, int]:
         """Return the last index of an append from `first` that keeps the limits, and its bytes.
 
-        At least one entry, which must be there, always fits.
+        At least one entry, which must be there, always fits. Who catches up gets short ones, since
+        nobody is served while one is made; but longer than a batch, or it would never arrive.
         """
         last, most, together = self.last_index, limits.APPEND_ENTRIES_MAX, self._batch_bytes
         is_batch = first == self._batch_first and last - first < most
         if is_batch and together <= limits.APPEND_BYTES_MAX:
             return last, together  # nearly always
+        batch = last + 1 - self._batch_first if self._batch_first else 0
+        most = min(most, batch + limits.APPEND_CATCH_UP_ENTRIES)
         size = count = 0
         for data in map(_data_of, self.slice(first, min(last, first - 1 + most))):
             if count and size + len(data) > limits.APPEND_BYTES_MAX:

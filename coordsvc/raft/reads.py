@@ -19,13 +19,16 @@ from coordsvc.raft.quorum import Quorum, Verdict
 def whom_to_ask(
     me: NodeId, membership: Membership, quorum: Quorum, followers: Mapping[NodeId, Progress]
 ) -> list[NodeId]:
-    """Return enough followers to be a quorum with `me`; those first who answered last."""
+    """Return enough followers to be a quorum with `me`; those first who answered last.
+
+    Of equals, who has more of the log: the answer of one that catches up waits behind its appends.
+    """
     chosen = list[NodeId]()
     votes = {me: True}
 
-    def rank(peer: NodeId) -> tuple[bool, int]:
+    def rank(peer: NodeId) -> tuple[bool, int, Index]:
         progress = followers[peer]
-        return progress.flow is not REPLICATE, -progress.round
+        return progress.flow is not REPLICATE, -progress.round, -progress.match
 
     for peer in sorted(followers, key=rank):
         if quorum.verdict(votes) is Verdict.WON:

@@ -68,7 +68,8 @@ def test_an_append_keeps_its_limits_but_takes_one_entry_at_least() -> None:
     assert [log.fitting(first)[0] for first in (1, 2, 3, 4, 5)] == [2, 3, 3, 4, 5]
     log.compact(1)
     assert [log.fitting(first)[0] for first in (2, 3, 4, 5)] == [3, 3, 4, 5]
-    many = RaftLog(0, 0, 0, [entry(1)] * (limits.APPEND_ENTRIES_MAX + 5))
+    many = log_of()
+    many.append([entry(1)] * (limits.APPEND_ENTRIES_MAX + 5))
     assert many.last_index == limits.APPEND_ENTRIES_MAX + 5
     assert many.fitting(1)[0] == limits.APPEND_ENTRIES_MAX
     assert many.fitting(3)[0] == limits.APPEND_ENTRIES_MAX + 2
@@ -76,6 +77,16 @@ def test_an_append_keeps_its_limits_but_takes_one_entry_at_least() -> None:
         proposed = log_of()
         proposed.append_commands(1, 0, [b""] * batch)
         assert proposed.fitting(1)[0] == limits.APPEND_ENTRIES_MAX
+
+
+@pytest.mark.parametrize("batch", [1, 3_000])
+def test_who_catches_up_is_sent_short_appends_that_gain_on_the_log(batch: int) -> None:
+    log, gain = RaftLog(0, 0, 0, [entry(1)] * 10_000), limits.APPEND_CATCH_UP_ENTRIES
+    sent = 0
+    for turn in range(1, 11):
+        log.append_commands(1, 0, [b""] * batch)
+        sent = log.fitting(sent + 1)[0]
+        assert log.last_index - sent == max(10_000 - turn * gain, 0)
 
 
 def test_the_latest_agreement_skips_whole_terms() -> None:

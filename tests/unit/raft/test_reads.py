@@ -77,3 +77,11 @@ def test_no_more_are_asked_than_make_a_quorum_and_first_who_answered_last() -> N
     membership = Membership(("n1", "n2", "n3", "n4", "n5"), learners=("n6",))
     asked = whom_to_ask("n1", membership, Quorum(membership), followers)
     assert asked == ["n4", "n3"], "a learner has no vote, and who is being found out about is slow"
+
+
+def test_a_follower_that_catches_up_is_not_asked_although_it_has_answered_the_last_round() -> None:
+    followers = {peer: Progress(1, now=0) for peer in ("n2", "n3")}
+    followers["n2"].accepted(10)
+    followers["n3"].accepted(50_000)
+    membership = Membership(("n1", "n2", "n3"))
+    assert whom_to_ask("n1", membership, Quorum(membership), followers) == ["n3"]
