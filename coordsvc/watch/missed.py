@@ -15,7 +15,7 @@ from coordsvc.watch.table import BIRTH_AND_DEATH, matches
 FEW: Final = 64
 """So many events are rather looked at one by one."""
 LOOKS_BEFORE_INDEX: Final = 20_000
-"""And so many for all watches at one revision: to index the whole history takes longer."""
+"""And so many for all watches that come back together: to index the whole history takes longer."""
 INDEXED_MAX: Final = 30_000
 """An index that has taken so many events is dropped: most have left the history."""
 
@@ -56,6 +56,7 @@ class Missed:
                 return [each for each in history.since(revision) or () if matches(mode, path, each)]
             index = self._indexes[mode] = _Index(mode)
             index.extend(history.events)
+            self._looks = 0  # another must be earned anew
         return [history.event_at(place) for place in index.among_the_last(count, path)]
 
     def tidy(self) -> None:
@@ -73,7 +74,7 @@ class Missed:
                 if events is not None and index.count + len(events) <= INDEXED_MAX:
                     index.extend(events)
                     self._indexes[mode] = index
-        self._applied, self._history, self._looks = applied, history.identity, 0
+        self._applied, self._history = applied, history.identity
 
 
 class _Index:

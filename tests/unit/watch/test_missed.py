@@ -1,7 +1,7 @@
 """What watches that come back have missed: the same as a look at every event would find."""
 
 import sys
-from itertools import product
+from itertools import count, islice, product
 from unittest.mock import patch
 
 import pytest
@@ -86,38 +86,40 @@ def test_it_goes_with_the_history():
     changes = [(ops.CREATED, "/a")] * 2 * FEW
     history, missed = history_of(changes, per_revision=1), Missed()
 
-    def count(applied):
+    def found_at(applied):
         found = missed.since(0, ops.WATCH_NODE, "/a", history=history, applied=applied)
         return None if found is None else len(found)
 
-    assert count(2 * FEW) == 2 * FEW
+    assert found_at(2 * FEW) == 2 * FEW
     history.append(Event(ops.DELETED, "/a", 2 * FEW + 1, (), None))
-    assert count(2 * FEW + 1) == 2 * FEW + 1
+    assert found_at(2 * FEW + 1) == 2 * FEW + 1
     history.forget(2 * FEW + 1)
-    assert count(2 * FEW + 1) is None
+    assert found_at(2 * FEW + 1) is None
 
 
 def test_a_state_that_was_rebuilt_at_the_same_revision_has_other_events():
     wrong = history_of([(ops.CREATED, "/b"), *[(ops.CREATED, "/a")] * 2 * FEW])
     right = history_of([(ops.CREATED, "/a"), *[(ops.CREATED, "/b")] * 2 * FEW])
     missed = Missed()
-    for history, count in ((wrong, 1), (right, 2 * FEW), (wrong, 1)):
+    for history, times in ((wrong, 1), (right, 2 * FEW), (wrong, 1)):
         found = missed.since(0, ops.WATCH_NODE, "/b", history=history, applied=2 * FEW)
         assert found is not None
-        assert [event.path for event in found] == ["/b"] * count
+        assert [event.path for event in found] == ["/b"] * times
 
 
-def test_an_index_is_made_only_when_many_come_back_at_one_revision(monkeypatch):
+def test_an_index_is_made_only_when_many_come_back_be_it_each_at_a_revision_of_its_own(monkeypatch):
     monkeypatch.undo()
     history, missed = history_of([(ops.CREATED, "/a")] * 1_000, per_revision=1), Missed()
     few = LOOKS_BEFORE_INDEX // 500
-    rounds = ((1_000, few, 0), (1_001, few, 0), (1_002, 3 * few, 1), (1_003, 3 * few, 1))
+    revisions = count(1_000)
     with patch.object(module, "_Index", wraps=module._Index) as indexed:
-        for applied, watches, indexes in rounds:
-            for _ in range(watches):
+        for watches, indexes in ((few, 0), (few, 0), (few + 1, 1), (few, 1), (3 * few, 2)):
+            for applied in islice(revisions, watches):
                 found = missed.since(500, ops.WATCH_SUBTREE, "/", history=history, applied=applied)
                 assert found == history.events[500:]
             assert indexed.call_count == indexes
+            missed.tidy()
+            missed.tidy()  # none has come for seconds
 
 
 def test_an_index_goes_when_no_more_come_back_from_afar():
@@ -134,3 +136,12 @@ def test_it_keeps_no_history_alive():
     before = sys.getrefcount(history)
     missed.since(0, ops.WATCH_NODE, "/a", history=history, applied=1)
     assert sys.getrefcount(history) == before
+
+
+def test_an_index_that_was_outrun_is_not_made_anew_for_one_watch(monkeypatch):
+    monkeypatch.setattr(module, "LOOKS_BEFORE_INDEX", 3 * FEW)
+    monkeypatch.setattr(module, "INDEXED_MAX", FEW)
+    history, missed = history_of([(ops.CREATED, "/a")] * 2 * FEW, per_revision=1), Missed()
+    for applied, is_indexed in ((200, False), (201, True), (202, False)):
+        missed.since(0, ops.WATCH_NODE, "/a", history=history, applied=applied)
+        assert bool(missed._indexes) is is_indexed
