@@ -315,6 +315,12 @@ class RequestQueue:
         """Return the lowest serial of a mutation that has no answer yet; there is one."""
         oldest = self.open.get(self._oldest)
         if oldest is None or oldest.consistency != MUTATION:
+            # The next ones first: a walk through `open` crosses the places of all that have gone.
+            for serial in range(self._oldest + 1, self._oldest + WINDOW):
+                request = self.open.get(serial)
+                if request is not None and request.consistency == MUTATION:
+                    self._oldest = serial
+                    return serial
             for request in self.open.values():  # in the order of their serials
                 if request.consistency == MUTATION:
                     self._oldest = request.serial

@@ -162,6 +162,20 @@ def test_the_floor_is_found_at_once_however_much_was_given_up_meanwhile():
     assert sent(requests) == [[ops.CLOSE, last.serial, last.serial]]
 
 
+def test_the_floor_is_found_without_a_walk_across_the_places_of_a_burst():
+    class NotWalked(dict):
+        __iter__ = values = None
+
+    requests = RequestQueue()
+    requests.open = NotWalked()
+    for _ in range(3):
+        read = requests.read(ops.GET, ("/a",), record([]))
+        write = requests.mutate(ops.CLOSE, (), record([]))
+        assert sent(requests)[1] == [ops.CLOSE, write.serial, write.serial]
+        requests.close(read)
+        requests.close(write)
+
+
 def test_the_floor_stays_when_a_later_mutation_is_answered():
     requests = RequestQueue()
     asked = [requests.mutate(ops.CLOSE, (), record([])) for _ in range(3)]
