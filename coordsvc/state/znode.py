@@ -6,6 +6,7 @@ from typing import Final, TypeAlias
 
 from mypy_extensions import mypyc_attr
 
+from coordsvc.base.dicts import fitted
 from coordsvc.base.ids import Index, Millis, SessionId
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.acl import Acl
@@ -20,8 +21,6 @@ STAT_KIND: Final = 11
 
 FIT_EVERY: Final = 64
 """Whenever the children have become a multiple of this, it is time for `fit_children`."""
-BYTES_PER_CHILD_MAX: Final = 1024
-"""Some thirty times what a full dict takes: so few are left that their copy holds nobody up."""
 
 Numbers: TypeAlias = tuple[bytes | None, int, int, int, int, int, int, Acl | None]
 """What of a node can change, except its children."""
@@ -99,12 +98,8 @@ class Znode:
         )
 
     def fit_children(self) -> None:
-        """Give back the room of children that have gone: a dict keeps it, and a walk crosses it."""
-        children = self.children
-        if not children:
-            self.children = None
-        elif children.__sizeof__() > len(children) * BYTES_PER_CHILD_MAX:
-            self.children = dict(children.items())  # a plain copy may be a clone, with all the room
+        """Give back the room of children that have gone."""
+        self.children = fitted(self.children) if self.children else None
 
     def numbers(self) -> Numbers:
         """Return everything about the node that can change, except its children."""

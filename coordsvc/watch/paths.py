@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from typing import Final, Generic, TypeVar
 
 from coordsvc.base import limits
+from coordsvc.base.dicts import fitted
 from coordsvc.base.paths import ROOT, parent_of
 from coordsvc.base.vocabulary import ops
 from coordsvc.state.events import Event
@@ -69,7 +70,8 @@ class PathWatches(Generic[L]):
         """Forget a watch; return whether it was there."""
         if not self.has(listener, path, kind):
             return False
-        self._forget(listener, path, kind)
+        self._unshelve(listener, path, kind)
+        self._drop(listener, path, kind)
         return True
 
     def remove_listener(self, listener: L) -> None:
@@ -79,12 +81,8 @@ class PathWatches(Generic[L]):
             return
         del self._counts[listener]
         for kind in KINDS:
-            shelf = self._shelves[kind]
             for path in own[kind]:
-                here = shelf[path]
-                del here[listener]
-                if not here:
-                    del shelf[path]
+                self._unshelve(listener, path, kind)
 
     @property
     def listeners(self) -> Collection[L]:
@@ -146,13 +144,14 @@ class PathWatches(Generic[L]):
             self._drop(listener, path, kind)
         return found
 
-    def _forget(self, listener: L, path: str, kind: int) -> None:
+    def _unshelve(self, listener: L, path: str, kind: int) -> None:
         shelf = self._shelves[kind]
         here = shelf[path]
         del here[listener]
-        if not here:
+        if here:
+            shelf[path] = fitted(here)
+        else:
             del shelf[path]
-        self._drop(listener, path, kind)
 
     def _drop(self, listener: L, path: str, kind: int) -> None:
         del self._by_listener[listener][kind][path]

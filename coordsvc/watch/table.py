@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from typing import Final, Generic, TypeAlias, TypeVar
 
 from coordsvc.base import limits
+from coordsvc.base.dicts import fitted
 from coordsvc.base.ids import Index
 from coordsvc.base.paths import ROOT, is_within, parent_of
 from coordsvc.base.vocabulary import ops
@@ -188,7 +189,9 @@ class WatchTable(Generic[L]):
         shelf = self._shelves[watch.mode]
         here = shelf[watch.path]
         del here[watch.order]
-        if not here:
+        if here:
+            shelf[watch.path] = fitted(here)
+        else:
             del shelf[watch.path]
 
 

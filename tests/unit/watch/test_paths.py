@@ -1,5 +1,8 @@
 """ZooKeeper's watches against a plain model of their rules."""
 
+import sys
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -119,3 +122,17 @@ def test_native_watches_and_these_live_side_by_side():
     assert table.remove_listener("native") == [7]
     table.remove_listener("zookeeper")
     assert table.match([change]) == []
+
+
+@pytest.mark.parametrize("hangs_up", [False, True])
+def test_an_event_does_not_cross_the_places_of_watchers_that_have_gone(hangs_up):
+    watches = PathWatches()
+    for listener in range(5_000):
+        watches.add(listener, "/a", RECURSIVE)
+    for listener in range(1, 4_999):
+        if hangs_up:
+            watches.remove_listener(listener)
+        else:
+            watches.remove(listener, "/a", RECURSIVE)
+    assert [told[0] for told in watches.match([event(ops.CHANGED, "/a/b")])] == [0, 4_999]
+    assert sys.getsizeof(watches._shelves[RECURSIVE]["/a"]) < 4_000

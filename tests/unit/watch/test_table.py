@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -199,3 +201,13 @@ def test_the_table_tells_exactly_what_the_rule_says(watches, changes):
         if each.revision > since and matches(mode, path, each)
     ]
     assert [(who, number, each.revision) for who, number, each in table.match(events)] == expected
+
+
+def test_an_event_does_not_cross_the_places_of_watchers_that_have_gone():
+    table = WatchTable()
+    for listener in range(5_000):
+        table.add(listener, listener, "/a", NODE)
+    for listener in range(1, 4_999):
+        table.remove_listener(listener)
+    assert ids(table.match([event(CHANGED, "/a")])) == [0, 4_999]
+    assert sys.getsizeof(table._shelves[NODE]["/a"]) < 4_000
