@@ -8,10 +8,12 @@ heartbeats for seconds.
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Final, Protocol
 
 from coordsvc.base import limits
+from coordsvc.base.ids import Millis
+from coordsvc.replica.sessions.desk import TOUCH_MS
 
 FEW: Final = 32
 """An answer that looks at no more nodes, claims or sessions does not wait for long ones."""
@@ -32,10 +34,31 @@ class Asker(Protocol):
         """Count the client as heard from."""
 
 
+class Vouching:
+    """Keeps the sessions of those alive who wait in one queue and are not read meanwhile."""
+
+    __slots__ = ("_due_at",)
+
+    def __init__(self) -> None:
+        self._due_at: Millis = 0
+
+    def see_to(self, waiting: Iterable[Asker], now: Millis) -> None:
+        """Look at all of them now and then: in each turn, that would cost more than the answers."""
+        if now >= self._due_at:
+            self._due_at = now + TOUCH_MS
+            for talk in waiting:
+                _vouch_if_unread(talk)
+
+
+def _vouch_if_unread(talk: Asker) -> None:
+    if talk.clogged:
+        talk.vouch()
+
+
 class Crowd:
     """What is left of this turn's share, and who waits for the next. Connections take turns."""
 
-    __slots__ = ("_ahead", "_share", "lent", "room", "waiting")
+    __slots__ = ("_ahead", "_share", "_vouching", "lent", "room", "waiting")
 
     def __init__(self, share: int = limits.LONG_ANSWER_BYTES_PER_TURN_MAX) -> None:
         self._share = share
@@ -46,6 +69,7 @@ class Crowd:
         self.waiting: OrderedDict[Asker, deque[Callable[[], None]]] = OrderedDict()
         self._ahead: OrderedDict[Asker, None] = OrderedDict()
         """Those of them who need not wait for a whole round of the others."""
+        self._vouching = Vouching()
 
     def wait(self, talk: Asker, answer: Callable[[], None]) -> None:
         """Have `answer` called when there is room, behind what waits of the same connection."""
@@ -71,15 +95,14 @@ class Crowd:
         self.room -= self.lent
         self.lent = 0
 
-    def go_on(self) -> None:
+    def go_on(self, now: Millis) -> None:
         """Begin the next share; for the runtime to call once in a turn, if there is no room."""
+        self._vouching.see_to(self.waiting, now)
         if self._ahead:
             self._let_ahead()
         self.room, waiting = self._share, self.waiting
-        for talk in waiting:
-            if talk.clogged:
-                talk.vouch()
         while waiting and self.room > 0:
+            _vouch_if_unread(next(iter(waiting)))  # it may go from queue to queue between two looks
             talk, answers = waiting.popitem(last=False)
             answer = answers.popleft()
             if answers:
@@ -92,6 +115,8 @@ class Crowd:
     def _let_ahead(self) -> None:
         self.room = self._share
         while self._ahead and self.room > 0:
-            for answer in self.waiting.pop(self._ahead.popitem(last=False)[0]):
+            talk = self._ahead.popitem(last=False)[0]
+            _vouch_if_unread(talk)
+            for answer in self.waiting.pop(talk):
                 answer()
                 self.room -= _ANSWER_BYTES

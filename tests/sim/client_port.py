@@ -56,7 +56,7 @@ class ClientPort:
         """Send what the conversations have gathered; events a few at a time."""
         hall = self.hall
         if hall.crowd.room <= 0:
-            hall.crowd.go_on()
+            hall.crowd.go_on(hall.replica.now)
             self.owner.schedule()
         dirty, hall.dirty = hall.dirty, []
         some = [hall.told.popleft() for _ in range(min(TOLD_PER_TURN, len(hall.told)))]

@@ -12,8 +12,7 @@ from typing import Final, Protocol
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
-from coordsvc.protocols.crowd import Asker
-from coordsvc.replica.sessions.desk import TOUCH_MS
+from coordsvc.protocols.crowd import Asker, Vouching
 from coordsvc.replica.sessions.waiting import SMALL_BYTES
 
 PASSING_BYTES: Final = 2 * limits.KIB
@@ -46,7 +45,7 @@ class Writer(Asker, Protocol):
 class Throttle:
     """How much more may be begun, and who waits. Native writes take none of this room."""
 
-    __slots__ = ("_due", "_due_bytes", "_vouch_at", "room", "waiting")
+    __slots__ = ("_due", "_due_bytes", "_vouching", "room", "waiting")
 
     def __init__(self, room: int = limits.UNTHROTTLED_BYTES_MAX) -> None:
         self.room = room
@@ -54,7 +53,7 @@ class Throttle:
         self.waiting: OrderedDict[Writer, None] = OrderedDict()
         self._due: Writer | None = None
         self._due_bytes = 0
-        self._vouch_at: Millis = 0
+        self._vouching = Vouching()
 
     def holds_back(self, talk: Writer, weight: int) -> bool:
         """Tell whether a write must wait; `talk` is given a turn then."""
@@ -72,11 +71,7 @@ class Throttle:
 
     def go_on(self, now: Millis) -> None:
         """Hand out what room there is; for the runtime to call in each turn while any wait."""
-        if now >= self._vouch_at:
-            self._vouch_at = now + TOUCH_MS
-            for talk in self.waiting:
-                if talk.clogged:
-                    talk.vouch()
+        self._vouching.see_to(self.waiting, now)
         while self.waiting and self.room > 0:
             self._due = talk = self.waiting.popitem(last=False)[0]
             self._due_bytes = TURN_BYTES

@@ -130,7 +130,7 @@ class ClientPort:
             self.zookeeper.throttle.go_on(monotonic_ms())
         for crowd in self._crowds:
             if crowd.room <= 0:
-                crowd.go_on()
+                crowd.go_on(monotonic_ms())
                 self.driver.schedule()  # for who waits still, and for writes that were held
         dirty = self.hall.dirty
         if dirty:

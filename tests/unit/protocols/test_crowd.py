@@ -3,6 +3,7 @@ from functools import partial
 import pytest
 
 from coordsvc.protocols.crowd import Crowd
+from coordsvc.replica.sessions.desk import TOUCH_MS
 
 
 class Name(str):
@@ -24,7 +25,7 @@ def made_by_turn(crowd, asked):
         crowd.wait(Name(talk), partial(answer, talk, size))
     while crowd.waiting:
         turns.append([])
-        crowd.go_on()
+        crowd.go_on(0)
         assert crowd.room <= 0 or not crowd.waiting, "or who comes later would pass them"
     return turns
 
@@ -67,7 +68,42 @@ def test_those_ahead_have_a_share_of_their_own_and_the_others_keep_theirs():
     crowd.leave(Name("e"))
     turns = []
     while crowd.waiting:
-        crowd.go_on()
+        crowd.go_on(0)
         turns.append("".join(made))
         made.clear()
     assert turns == ["da", "fb", "c"]
+
+
+class Unread:
+    """A connection that is not read while it waits."""
+
+    def __init__(self):
+        self.looks = self.vouched = 0
+
+    @property
+    def clogged(self):
+        self.looks += 1
+        return True
+
+    def vouch(self):
+        self.vouched += 1
+
+
+def test_those_who_wait_are_vouched_for_in_time_and_not_looked_at_in_each_turn():
+    crowd, talks = Crowd(1), [Unread() for _ in range(4 * TOUCH_MS)]
+    for talk in talks:
+        crowd.wait(talk, lambda: None)
+    for now in range(3 * TOUCH_MS + 1):
+        crowd.go_on(now)
+    assert talks[-1].looks == talks[-1].vouched == 4
+
+
+@pytest.mark.parametrize("is_ahead", [False, True])
+def test_so_is_one_whose_wait_lies_between_two_looks(is_ahead):
+    crowd, talk = Crowd(), Unread()
+    crowd.go_on(0)
+    crowd.wait(talk, lambda: None)
+    if is_ahead:
+        crowd.put_ahead(talk)
+    crowd.go_on(1)
+    assert talk.vouched == 1

@@ -42,7 +42,7 @@ class Guest:
     def hear(self):
         self.house.turn()
         while self.house.hall.crowd.room <= 0:
-            self.house.hall.crowd.go_on()
+            self.house.hall.crowd.go_on(self.house.now)
             self.house.turn()
         self.house.hall.dirty.clear()
         self.house.hall.told.clear()

@@ -226,6 +226,6 @@ def test_what_is_asked_again_does_not_pass_what_a_watch_has_missed(consistency, 
     writer.put("/x", b"missed")
     cluster.settle()
     wire = Wire(cluster, watcher, cluster.leader, is_crowded=is_crowded)
-    wire.hall.crowd.go_on()
+    wire.hall.crowd.go_on(wire.hall.replica.now)
     wire.run()
     assert watcher.told == ["started", "started", (ops.CREATED, b"missed"), "read"]

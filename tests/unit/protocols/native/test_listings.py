@@ -41,7 +41,7 @@ def test_each_turn_answers_a_share_of_them_in_order(house, guests, question, con
     for due in guests:
         heard = [(guest, answer[:2]) for guest in guests for answer in guest.sent()]
         assert heard == [(due, [due.serial, codes.OK])]
-        house.hall.crowd.go_on()
+        house.hall.crowd.go_on(house.now)
 
 
 def test_what_is_looked_at_counts_although_it_is_not_shown(house, guests):

@@ -5,6 +5,7 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.protocols.crowd import Crowd
+from coordsvc.replica.sessions.desk import TOUCH_MS
 from coordsvc_client.wire import codes, ops
 
 
@@ -37,7 +38,7 @@ def test_each_turn_tells_a_share_of_the_pasts_and_nothing_is_missed_meanwhile(ho
     assert [told(other.sent()) for other in others] == [[1, "/a", "/b"], [], []]
     guest.put("/c")
     house.turn()
-    house.hall.crowd.go_on()
+    house.hall.crowd.go_on(house.now)
     assert [told(other.sent()) for other in others] == [["/c"], [1, "/a", "/b", "/c"], []]
 
 
@@ -72,7 +73,7 @@ def test_the_session_is_kept_too_while_its_pings_are_not_read(house, guest, sinc
     for clogged in (False, True):
         assert guest.talk.clogged is clogged
         house.replica.touch = lambda session, _now: touched.append(session)
-        house.hall.crowd.go_on()
+        house.hall.crowd.go_on(house.now + TOUCH_MS * (1 + clogged))
         assert touched == [guest.talk.session] * clogged
         for _ in range(0 if clogged else 5):
             guest.put("/c", bytes(limits.DATA_BYTES_MAX))
@@ -96,7 +97,7 @@ def test_those_that_missed_nothing_take_turns_too_and_a_ping_passes_them(house, 
     ping = 99  # as if it had come with them behind the greeting
     guest.talk._hold([msgpack.packb([ops.PING, ping, ops.STALE, 0])])
     for due in ([serials[0], ping], [serials[1]], [serials[2]]):
-        house.hall.crowd.go_on()
+        house.hall.crowd.go_on(house.now)
         assert told(guest.sent()) == due
 
 

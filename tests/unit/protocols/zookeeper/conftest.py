@@ -81,7 +81,7 @@ class Guest:
         crowds = self.house.hall.crowd, self.house.hall.backlogs
         while full := [crowd for crowd in crowds if crowd.room <= 0]:
             for crowd in full:
-                crowd.go_on()
+                crowd.go_on(self.house.now)
             self.house.turn()
         self.house.hall.dirty.clear()
         if self.talk.told:

@@ -44,7 +44,7 @@ def turn(house, guests):
     house.turn()
     surveys.go_on(house.hall.surveys)
     if house.hall.backlogs.room <= 0:
-        house.hall.backlogs.go_on()
+        house.hall.backlogs.go_on(house.now)
     sent = [xids(guest) for guest in guests]
     for guest in guests:
         guest.talk.go_on()
@@ -116,7 +116,7 @@ def test_who_has_waited_for_a_long_answer_gets_it_while_backlogs_wait(house, gue
     hall = house.hall
     hall.crowd.room, hall.backlogs.room = 0, -OVERDRAFT_BYTES
     asked = send(guests[0], *[LONG_READ] * 20)
-    hall.crowd.go_on()
+    hall.crowd.go_on(house.now)
     assert xids(guests[0]) == asked[:1]
     assert hall.backlogs.room <= 0, "or who comes later would pass them"
 
@@ -148,7 +148,7 @@ def test_no_more_is_read_of_who_waits_with_much(house, guests):
     assert guest.talk.clogged
     guest.sent()
     house.hall.dirty.clear()
-    house.hall.backlogs.go_on()
+    house.hall.backlogs.go_on(house.now)
     assert not guest.talk.clogged
     assert house.hall.dirty == [guest.talk], "so that the runtime reads on, with nothing to send"
 

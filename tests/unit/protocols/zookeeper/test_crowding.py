@@ -45,7 +45,7 @@ def test_each_turn_answers_a_share_of_them_in_order(house, guests, op, body):
         for guest in guests:
             guest.talk.go_on()  # as after each send
         assert all(len(answers) == 1 for answers in house.hall.crowd.waiting.values())
-        house.hall.crowd.go_on()
+        house.hall.crowd.go_on(house.now)
     assert house.hall.requests[op] == len(guests)
 
 
@@ -83,7 +83,7 @@ def test_who_waits_and_is_not_read_any_more_keeps_its_session(house, guests):
         guest.send(numbers.SET_DATA, records.pack_set_data("/long", bytes(1_000_000), -1))
     touched = []
     house.replica.touch = lambda session, _now: touched.append(session)
-    house.hall.crowd.go_on()
+    house.hall.crowd.go_on(house.now)
     assert touched == [guest.session]
 
 

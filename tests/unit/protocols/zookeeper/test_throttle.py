@@ -42,7 +42,7 @@ def turn(house):
     house.turn()
     house.hall.throttle.go_on(house.now)
     if house.hall.backlogs.room <= 0:
-        house.hall.backlogs.go_on()
+        house.hall.backlogs.go_on(house.now)
 
 
 def drain(house):
