@@ -16,6 +16,8 @@ FEW: Final = 64
 """So many events are rather looked at one by one."""
 LOOKS_BEFORE_INDEX: Final = 20_000
 """And so many for all watches that come back together: to index the whole history takes longer."""
+LOOKS_PER_INDEXED: Final = 10
+"""What it costs to keep an index up with one write: fewer looks between writes do not count."""
 INDEXED_MAX: Final = 30_000
 """An index that has taken so many events is dropped: most have left the history."""
 
@@ -74,6 +76,8 @@ class Missed:
                 if events is not None and index.count + len(events) <= INDEXED_MAX:
                     index.extend(events)
                     self._indexes[mode] = index
+        upkeep = LOOKS_PER_INDEXED * abs(applied - self._applied)
+        self._looks = max(0, self._looks - upkeep)
         self._applied, self._history = applied, history.identity
 
 

@@ -110,7 +110,7 @@ def test_a_state_that_was_rebuilt_at_the_same_revision_has_other_events():
 def test_an_index_is_made_only_when_many_come_back_be_it_each_at_a_revision_of_its_own(monkeypatch):
     monkeypatch.undo()
     history, missed = history_of([(ops.CREATED, "/a")] * 1_000, per_revision=1), Missed()
-    few = LOOKS_BEFORE_INDEX // 500
+    few = LOOKS_BEFORE_INDEX // (500 - module.LOOKS_PER_INDEXED)
     revisions = count(1_000)
     with patch.object(module, "_Index", wraps=module._Index) as indexed:
         for watches, indexes in ((few, 0), (few, 0), (few + 1, 1), (few, 1), (3 * few, 2)):
@@ -145,3 +145,11 @@ def test_an_index_that_was_outrun_is_not_made_anew_for_one_watch(monkeypatch):
     for applied, is_indexed in ((200, False), (201, True), (202, False)):
         missed.since(0, ops.WATCH_NODE, "/a", history=history, applied=applied)
         assert bool(missed._indexes) is is_indexed
+
+
+def test_watches_that_trickle_in_between_many_writes_earn_no_index(monkeypatch):
+    monkeypatch.undo()
+    history, missed = history_of([(ops.CREATED, "/a")] * 1_000, per_revision=1), Missed()
+    for applied in range(1_000, 60_000, 1_000):
+        missed.since(0, ops.WATCH_SUBTREE, "/", history=history, applied=applied)
+        assert not missed._indexes
