@@ -465,7 +465,7 @@ class Leader:
         elif first in made:
             request, last, size = made[first]
         else:
-            last, size = log.fitting(first)
+            last, size = log.fitting(first, core.now - progress.sent_ms)
             entries = log.slice(first, last)
             request = AppendRequest(core.term, base, log.term_at(base), core.commit, entries)
             made[first] = request, last, size

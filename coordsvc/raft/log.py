@@ -29,6 +29,8 @@ _term_of: Final = itemgetter(0)
 MARK_EVERY: Final = 64
 """So many entries at least lie between two places at which it is noted how many bytes come before:
 to note it at each would cost each replica a thousand instructions an entry."""
+GAIN_EVERY_MS: Final = 4
+"""For each such time of waiting an append may be longer by what takes a quarter of it to send."""
 FREED_AT_ONCE_MAX = 8_192  # not Final: the simulator makes it small
 """Entries, some 2 ms. While a follower is away a leader holds all since its last snapshot, and
 forgets them at the next: to free two million took 0.2 s."""
@@ -126,18 +128,21 @@ class RaftLog:
         """Return the bytes of data in `after < index <= last`."""
         return self._end(last) - self._end(after) if last > after else 0
 
-    def fitting(self, first: Index) -> tuple[Index, int]:
+    def fitting(self, first: Index, waited_ms: Millis = 0) -> tuple[Index, int]:
         """Return the last index of an append from `first` that keeps the limits, and its bytes.
 
         At least one entry, which must be there, always fits. Who catches up gets short ones, since
-        nobody is served while one is made; but longer than a batch, or it would never arrive.
+        nobody is served while one is made; but longer than a batch, or it would never arrive. And
+        the longer, the longer it has `waited_ms` since the last: over a long link, or at a leader
+        whose turns are long, they are rare anyway.
         """
         last, most, together = self.last_index, limits.APPEND_ENTRIES_MAX, self._batch_bytes
         is_batch = first == self._batch_first and last - first < most
         if is_batch and together <= limits.APPEND_BYTES_MAX:
             return last, together  # nearly always
         batch = last + 1 - self._batch_first if self._batch_first else 0
-        most = min(most, batch + limits.APPEND_CATCH_UP_ENTRIES)
+        gain = limits.APPEND_CATCH_UP_ENTRIES * max(1, waited_ms // GAIN_EVERY_MS)
+        most = min(most, batch + gain)
         size = count = 0
         for data in map(_data_of, self.slice(first, min(last, first - 1 + most))):
             if count and size + len(data) > limits.APPEND_BYTES_MAX:

@@ -445,3 +445,20 @@ def test_who_is_still_taking_a_large_append_is_not_sent_it_again() -> None:
     assert not sent(node.ready(), AppendRequest)
     node.step("n2", HeartbeatReply(node.term, 1), LATE + 500)
     assert sent(node.ready(), AppendRequest), "it is through with what came before"
+
+
+def test_appends_to_one_who_is_behind_are_long_only_where_they_are_rare() -> None:
+    node, gain = leader(voters=("n1", "n2")), limits.APPEND_CATCH_UP_ENTRIES
+    for _ in range(200):
+        node.propose([b""] * 100, 0, LATE)
+    lengths = []
+    for after_ms in (0, 3, 43, 44, 64):
+        node.wake(LATE + after_ms)
+        lengths += [len(each.entries) for each in sent(node.ready(), AppendRequest)]
+    assert lengths == [
+        100 + gain,
+        100 + gain,
+        limits.APPEND_ENTRIES_MAX,
+        100 + gain,
+        100 + 5 * gain,
+    ]
