@@ -13,7 +13,6 @@ from typing import Final, Protocol
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
-from coordsvc.replica.sessions.desk import TOUCH_MS
 
 FEW: Final = 32
 """An answer that looks at no more nodes, claims or sessions does not wait for long ones."""
@@ -21,6 +20,8 @@ LOOK_BYTES: Final = 16
 """To look at one of them takes as long as to pack so many bytes."""
 _ANSWER_BYTES: Final = 256
 """What it weighs to take up an answer at all, also one that nobody waits for any more."""
+VOUCH_MS: Final = 50
+"""A session's timeout may be a second, and what has gone of it is not there for a stall."""
 
 
 class Asker(Protocol):
@@ -45,7 +46,7 @@ class Vouching:
     def see_to(self, waiting: Iterable[Asker], now: Millis) -> None:
         """Look at all of them now and then: in each turn, that would cost more than the answers."""
         if now >= self._due_at:
-            self._due_at = now + TOUCH_MS
+            self._due_at = now + VOUCH_MS
             for talk in waiting:
                 _vouch_if_unread(talk)
 

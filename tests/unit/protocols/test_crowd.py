@@ -2,8 +2,7 @@ from functools import partial
 
 import pytest
 
-from coordsvc.protocols.crowd import Crowd
-from coordsvc.replica.sessions.desk import TOUCH_MS
+from coordsvc.protocols.crowd import VOUCH_MS, Crowd
 
 
 class Name(str):
@@ -90,10 +89,10 @@ class Unread:
 
 
 def test_those_who_wait_are_vouched_for_in_time_and_not_looked_at_in_each_turn():
-    crowd, talks = Crowd(1), [Unread() for _ in range(4 * TOUCH_MS)]
+    crowd, talks = Crowd(1), [Unread() for _ in range(4 * VOUCH_MS)]
     for talk in talks:
         crowd.wait(talk, lambda: None)
-    for now in range(3 * TOUCH_MS + 1):
+    for now in range(3 * VOUCH_MS + 1):
         crowd.go_on(now)
     assert talks[-1].looks == talks[-1].vouched == 4
 

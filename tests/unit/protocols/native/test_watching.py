@@ -4,8 +4,7 @@ import msgpack
 import pytest
 
 from coordsvc.base import limits
-from coordsvc.protocols.crowd import Crowd
-from coordsvc.replica.sessions.desk import TOUCH_MS
+from coordsvc.protocols.crowd import VOUCH_MS, Crowd
 from coordsvc_client.wire import codes, ops
 
 
@@ -73,7 +72,7 @@ def test_the_session_is_kept_too_while_its_pings_are_not_read(house, guest, sinc
     for clogged in (False, True):
         assert guest.talk.clogged is clogged
         house.replica.touch = lambda session, _now: touched.append(session)
-        house.hall.crowd.go_on(house.now + TOUCH_MS * (1 + clogged))
+        house.hall.crowd.go_on(house.now + VOUCH_MS * (1 + clogged))
         assert touched == [guest.talk.session] * clogged
         for _ in range(0 if clogged else 5):
             guest.put("/c", bytes(limits.DATA_BYTES_MAX))
