@@ -459,13 +459,14 @@ class Leader:
         if base < log.base_index:
             self._offer_snapshot(peer, progress)
             return
-        if progress.nudged or first > log.last_index:
+        if first > log.last_index or (progress.nudged and not progress.has_room()):
             request = AppendRequest(core.term, base, log.term_at(base), core.commit, [])
             last, size = base, 0
         elif first in made:
             request, last, size = made[first]
         else:
-            last, size = log.fitting(first, core.now - progress.sent_ms)
+            waited_ms = core.now - progress.sent_ms  # in a hand-over all writes wait for it
+            last, size = log.fitting(first, NEVER if self.handover else waited_ms)
             entries = log.slice(first, last)
             request = AppendRequest(core.term, base, log.term_at(base), core.commit, entries)
             made[first] = request, last, size

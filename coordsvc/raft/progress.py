@@ -95,7 +95,7 @@ class Progress:
         self.paused = False
         """PROBE: an append is on its way, or the link is down."""
         self.nudged = False
-        """No answer for long; ask with an empty append whether entries were lost."""
+        """No answer for long; ask with an append, if need be an empty one, whether any was lost."""
         self.since_ms: Millis = now
         """Since when the leader counts on it."""
         self.heard_ms: Millis = now
@@ -165,6 +165,10 @@ class Progress:
         self.paused = False
         self.nudged = False
         self.window.clear()
+
+    def has_room(self) -> bool:
+        """Tell whether more entries may follow those that are on their way."""
+        return self.flow is REPLICATE and self.window.has_room()
 
     def has_all_sent(self, last: Index) -> bool:
         """Tell whether everything up to `last` has arrived or is on its way."""

@@ -462,3 +462,12 @@ def test_appends_to_one_who_is_behind_are_long_only_where_they_are_rare() -> Non
         100 + gain,
         100 + 5 * gain,
     ]
+
+
+def test_entries_are_sent_although_each_turn_takes_the_time_between_heartbeats() -> None:
+    node, turn_ms = leader(voters=("n1", "n2")), RaftSettings().heartbeat_ms
+    for now in range(LATE + turn_ms, LATE + 4 * turn_ms, turn_ms):
+        node.wake(now)
+        node.step("n2", HeartbeatReply(node.term, 1), now)
+        node.propose([b"a"], 0, now)
+        assert [len(each.entries) for each in sent(node.ready(), AppendRequest)] == [1]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from coordsvc.raft.messages import AppendReply, HeartbeatReply, TimeoutNow
+from coordsvc.base import limits
+from coordsvc.raft.messages import AppendReply, AppendRequest, HeartbeatReply, TimeoutNow
 from coordsvc.raft.node import Refusal
 from tests.scripts.raft_single import LATE, ack, sent
 from tests.unit.raft.test_leader import leader
@@ -54,3 +55,12 @@ def test_a_successor_whose_log_is_not_full_is_not_asked_yet() -> None:
     node.transfer_to("n2", LATE)
     ack(node, "n2", index=2)
     assert not sent(node.ready(), TimeoutNow)
+
+
+def test_an_heir_that_is_behind_is_sent_long_appends_since_writes_wait_for_it() -> None:
+    node = leader(voters=("n1", "n2"))
+    for _ in range(100):
+        node.propose([b""] * 100, 0, LATE)
+    assert node.transfer_to("n2", LATE)
+    (request,) = sent(node.ready(), AppendRequest)
+    assert len(request.entries) == limits.APPEND_ENTRIES_MAX
