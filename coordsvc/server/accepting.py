@@ -12,8 +12,6 @@ async def stop_accepting(servers: Sequence[asyncio.Server]) -> None:
     Python's own loop takes two turns for that, and leaves a socket open for good if its server
     closes between them.
     """
-    if not any(server.is_serving() for server in servers):
-        return
     await asyncio.sleep(0.001)  # a timer wakes us behind the first of these turns
     for server in servers:
         server.close()
