@@ -87,6 +87,26 @@ def test_who_waits_and_is_not_read_any_more_keeps_its_session(house, guests):
     assert touched == [guest.session]
 
 
+@pytest.mark.parametrize("before_ms", range(300, 550, 50))
+def test_and_does_so_across_a_stall_of_most_of_its_timeout(house, guests, before_ms):
+    house.hall.session_timeout_ms_min = 1_000
+    guest, crowd = house.guest(timeout=1_000), house.hall.crowd
+    assert guest.timeout_ms == 1_000
+    for other in [house.guest() for _ in range(100)]:
+        crowd.wait(other.talk, lambda: None)
+    crowd.room = 0
+    guest.send(numbers.GET_DATA, LONG)
+    for _ in range(5):
+        guest.send(numbers.SET_DATA, records.pack_set_data("/long", bytes(1_000_000), -1))
+    for turn_ms in [10] * (before_ms // 10) + [900] + [10] * 5:
+        house.now += turn_ms
+        house.replica.wake(house.now)
+        house.turn()
+        crowd.go_on(house.now)
+    assert guest.talk.clogged
+    assert guest.session in house.machine.sessions.by_id
+
+
 def test_one_behind_a_sync_waits_too(house, guests):
     house.hall.crowd.room, guest = 0, guests[0]
     sync = guest.send(numbers.SYNC, pack_string("/long"))
