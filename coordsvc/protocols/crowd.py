@@ -8,7 +8,7 @@ heartbeats for seconds.
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
 from typing import Final, Protocol
 
 from coordsvc.base import limits
@@ -22,6 +22,9 @@ _ANSWER_BYTES: Final = 256
 """What it weighs to take up an answer at all, also one that nobody waits for any more."""
 VOUCH_MS: Final = 50
 """A session's timeout may be a second, and what has gone of it is not there for a stall."""
+VOUCH_MS_MAX: Final = 250
+VOUCHED_PER_MS: Final = 40
+"""A longer queue is looked at less often: each in it takes up to 2 µs."""
 
 
 class Asker(Protocol):
@@ -43,10 +46,10 @@ class Vouching:
     def __init__(self) -> None:
         self._due_at: Millis = 0
 
-    def see_to(self, waiting: Iterable[Asker], now: Millis) -> None:
+    def see_to(self, waiting: Collection[Asker], now: Millis) -> None:
         """Look at all of them now and then: in each turn, that would cost more than the answers."""
         if now >= self._due_at:
-            self._due_at = now + VOUCH_MS
+            self._due_at = now + min(max(VOUCH_MS, len(waiting) // VOUCHED_PER_MS), VOUCH_MS_MAX)
             for talk in waiting:
                 _vouch_if_unread(talk)
 

@@ -465,8 +465,8 @@ class Leader:
         elif first in made:
             request, last, size = made[first]
         else:
-            waited_ms = core.now - progress.sent_ms  # in a hand-over all writes wait for it
-            last, size = log.fitting(first, NEVER if self.handover else waited_ms)
+            # In a hand-over all writes wait for it.
+            last, size = log.fitting(first, NEVER if self.handover else progress.apart_ms(core.now))
             entries = log.slice(first, last)
             request = AppendRequest(core.term, base, log.term_at(base), core.commit, entries)
             made[first] = request, last, size

@@ -117,6 +117,10 @@ class Progress:
         self.owed_stamp_ms: Millis | None = None
         """What `stamp_owed` said before the log was last compacted."""
 
+    def apart_ms(self, now: Millis) -> Millis:
+        """Return how rare its appends are: the time since the last, or what a long link makes."""
+        return max(now - self.sent_ms, self.window.apart_ms)
+
     def stamp_owed(self, log: RaftLog) -> Millis | None:
         """Return the stamp of the first entry that it has not confirmed; None if there is none."""
         if self.match >= log.last_index:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis, NodeId
 from coordsvc.raft.membership import is_voter
 from coordsvc.raft.messages import Membership
@@ -21,14 +22,17 @@ def whom_to_ask(
 ) -> list[NodeId]:
     """Return enough followers to be a quorum with `me`; those first who answered last.
 
-    Of equals, who has more of the log: the answer of one that catches up waits behind its appends.
+    Of equals, who is not far behind: the answer of one that catches up waits behind its appends.
+    To be a little behind says nothing, since the answer does not wait for the disk.
     """
     chosen = list[NodeId]()
     votes = {me: True}
+    best = max((each.match for each in followers.values()), default=0)
 
-    def rank(peer: NodeId) -> tuple[bool, int, Index]:
+    def rank(peer: NodeId) -> tuple[bool, int, int]:
         progress = followers[peer]
-        return progress.flow is not REPLICATE, -progress.round, -progress.match
+        appends_behind = (best - progress.match) // limits.APPEND_CATCH_UP_ENTRIES
+        return progress.flow is not REPLICATE, -progress.round, appends_behind
 
     for peer in sorted(followers, key=rank):
         if quorum.verdict(votes) is Verdict.WON:

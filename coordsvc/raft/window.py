@@ -25,6 +25,8 @@ SMALL_BYTES: Final = 16 * limits.KIB
 """So much takes no time of its own on a link."""
 CREEP_MS: Final = 10
 """By so much at most one slow answer raises the time of the quickest."""
+APPENDS_PER_ANSWER: Final = 8
+"""So many are taken to leave together, and then to wait for the answer to the first."""
 IDLE_MS: Final = 5_000
 """Room that was not needed for so long is given up: the link may be another by now (RFC 7661)."""
 
@@ -55,6 +57,11 @@ class Window:
         return (
             self.used_bytes < self.room_bytes and len(self.appends) < limits.APPENDS_IN_FLIGHT_MAX
         )
+
+    @property
+    def apart_ms(self) -> Millis:
+        """How far apart appends are on average, by the round trip, where they leave in bursts."""
+        return self._lone_ms // APPENDS_PER_ANSWER
 
     def add(self, last: Index, size: int, now: Millis) -> None:
         """Note that an append up to `last` with `size` bytes has left."""

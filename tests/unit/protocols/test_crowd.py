@@ -2,7 +2,7 @@ from functools import partial
 
 import pytest
 
-from coordsvc.protocols.crowd import VOUCH_MS, Crowd
+from coordsvc.protocols.crowd import VOUCH_MS, Crowd, Vouching
 
 
 class Name(str):
@@ -106,3 +106,11 @@ def test_so_is_one_whose_wait_lies_between_two_looks(is_ahead):
         crowd.put_ahead(talk)
     crowd.go_on(1)
     assert talk.vouched == 1
+
+
+@pytest.mark.parametrize(("count", "looks"), [(2_000, 20), (4_000, 10), (20_000, 4)])
+def test_a_long_queue_is_looked_at_less_often_but_four_times_a_second(count, looks):
+    vouching, talks = Vouching(), [Unread() for _ in range(count)]
+    for now in range(1_000):
+        vouching.see_to(talks, now)
+    assert talks[-1].vouched == looks

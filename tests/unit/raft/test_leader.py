@@ -471,3 +471,16 @@ def test_entries_are_sent_although_each_turn_takes_the_time_between_heartbeats()
         node.step("n2", HeartbeatReply(node.term, 1), now)
         node.propose([b"a"], 0, now)
         assert [len(each.entries) for each in sent(node.ready(), AppendRequest)] == [1]
+
+
+@pytest.mark.parametrize(("round_trip_ms", "gains"), [(20, 1), (96, 3)])
+def test_over_a_long_link_all_appends_of_a_burst_are_longer(round_trip_ms: int, gains: int) -> None:
+    node, now = leader(voters=("n1", "n2")), LATE + round_trip_ms
+    node.propose([b""], 0, LATE)
+    node.ready()
+    node.step("n2", AppendReply(node.term, True, node.last_index), now)
+    for _ in range(200):
+        node.propose([b""] * 100, 0, now)
+    node.ready()
+    (second,) = sent(node.ready(), AppendRequest)
+    assert len(second.entries) == 100 + gains * limits.APPEND_CATCH_UP_ENTRIES

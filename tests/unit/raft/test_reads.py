@@ -85,3 +85,11 @@ def test_a_follower_that_catches_up_is_not_asked_although_it_has_answered_the_la
     followers["n3"].accepted(50_000)
     membership = Membership(("n1", "n2", "n3"))
     assert whom_to_ask("n1", membership, Quorum(membership), followers) == ["n3"]
+
+
+def test_a_follower_whose_disk_is_a_little_behind_is_asked_like_any_other() -> None:
+    followers = {peer: Progress(1, now=0) for peer in ("n2", "n3")}
+    followers["n2"].accepted(1_000)
+    followers["n3"].accepted(1_100)
+    membership = Membership(("n1", "n2", "n3"))
+    assert whom_to_ask("n1", membership, Quorum(membership), followers) == ["n2"]
