@@ -107,11 +107,11 @@ class Connection(Client, Answering):
             self._dirty = True
             self._hall.dirty.append(self)
 
-    def facts(self, now: Millis, wall_now: Millis, *, secure: bool) -> ConnectionFacts:
+    def facts(self, now: Millis, wall_now: Millis) -> ConnectionFacts:
         """Return what operators are told of this connection; `wall_now` is ms since 1970."""
         queued, zxid = len(self._line.waiting) + len(self._held), self._replica.machine.revision
         client = (self._address, self.session, queued, self._connecting.timeout_ms)
-        return self.tally.facts((*client, zxid, self._heard_at, secure), now, wall_now)
+        return self.tally.facts((*client, zxid, self._heard_at), now, wall_now)
 
     def lost(self) -> None:
         """The connection is gone."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Collection
 from heapq import nsmallest
 from http import HTTPStatus
 from typing import Final, TypeVar
@@ -25,6 +25,8 @@ _CONSISTENCY: Final = {
 }
 _PAGE: Final = 1_000
 _PAGE_MAX: Final = 10_000
+_SORTED_SHARE: Final = 16
+"""For more than one in so many it is quicker to sort all than to keep a heap."""
 _HALF_A_PAIR: Final = re.compile("[\ud800-\udfff]")
 """What JSON can say and UTF-8 cannot."""
 _SWITCH: Final = {"": True, "1": True, "true": True, "0": False, "false": False}
@@ -122,9 +124,14 @@ def limit_of(request: web.Request) -> int:
     return number(request, "limit", _PAGE, most=_PAGE_MAX)
 
 
-def page_of(found: Iterable[T], limit: int) -> tuple[list[T], T | None]:
+def first_of(found: Collection[T], count: int) -> list[T]:
+    """Return the first so many in order."""
+    return sorted(found)[:count] if count * _SORTED_SHARE > len(found) else nsmallest(count, found)
+
+
+def page_of(found: Collection[T], limit: int) -> tuple[list[T], T | None]:
     """Return the first so many in order, and the last of them if there are more."""
-    first = nsmallest(limit + 1, found)
+    first = first_of(found, limit + 1)
     page = first[:limit]
     return page, page[-1] if len(first) > limit else None
 

@@ -10,6 +10,7 @@ from aiohttp import web
 from coordsvc.base import limits, paths
 from coordsvc.base.vocabulary import messages, ops
 from coordsvc.server.admin.asking import consistency_of, limit_of, number_of
+from coordsvc.server.admin.portions import in_portions
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
 from coordsvc.state.events import Event
@@ -35,9 +36,10 @@ class Changes:
         """List the latest changes, newest first; behind `complete_after` none is missing."""
         limit, prefix = limit_of(request), request.query.get("prefix", paths.ROOT)
         after = number_of(request.query.get("after", "0"), "after")
-        history = (await self._local.caught_up(*consistency_of(request))).machine.history
+        machine = (await self._local.caught_up(*consistency_of(request))).machine
+        history = machine.history
         complete_after = max(after, history.compacted)
-        shown: list[Json] = []
+        shown: list[Event] = []
         room = limits.PAGE_BYTES_MAX
         for event in reversed(history.events):
             if event.revision <= after:
@@ -48,8 +50,9 @@ class Changes:
                 complete_after = event.revision
                 break
             room -= len(event.path.encode())
-            shown.append(_view(event))
-        return web.json_response({"changes": shown, "complete_after": complete_after})
+            shown.append(event)
+        view = {"changes": (_view(event) for event in shown), "complete_after": complete_after}
+        return await in_portions(view, machine.revision)
 
 
 def _view(event: Event) -> Json:

@@ -6,6 +6,7 @@ from aiohttp import web
 
 from coordsvc.protocols.zookeeper.operators.commands import CHANGING, COMMANDS, OTHER_NAMES, answer
 from coordsvc.server.admin.access import Access, changing
+from coordsvc.server.admin.portions import in_portions
 from coordsvc.server.overview import Overview
 
 
@@ -37,4 +38,4 @@ class Commands:
         return await self._answer(request)
 
     async def _answer(self, request: web.Request) -> web.StreamResponse:
-        return web.json_response(answer(request.match_info["name"], self._overview))
+        return await in_portions(answer(request.match_info["name"], self._overview))

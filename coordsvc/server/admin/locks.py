@@ -22,6 +22,7 @@ from coordsvc.server.admin.asking import (
     path_of,
     text_in,
 )
+from coordsvc.server.admin.portions import in_portions, listed
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
@@ -55,11 +56,11 @@ class Locks:
         prefix, after = request.query.get("prefix", paths.ROOT), request.query.get("after", "")
         machine = (await self._local.caught_up(*consistency_of(request))).machine
         page, more = page_of(
-            (
+            [
                 path
                 for path in machine.locks.by_path
                 if path > after and paths.is_within(path, prefix)
-            ),
+            ],
             limit,
         )
         shown: list[Json] = []
@@ -76,7 +77,7 @@ class Locks:
             room -= len(claims)
             room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
             shown.append(views.lock(machine, path, LISTED_MAX))
-        return web.json_response({"locks": shown, "next": more})
+        return await in_portions({"locks": listed(shown), "next": more}, machine.revision)
 
     async def lock(self, request: web.Request) -> web.Response:
         """Show one lock; a node that nobody locked has one without holders and waiters."""
@@ -84,7 +85,7 @@ class Locks:
         machine = (await self._local.caught_up(*consistency_of(request))).machine
         if path not in machine.tree.nodes:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
-        return web.json_response(views.lock(machine, path))
+        return await in_portions(views.lock(machine, path), machine.revision)
 
     async def break_(self, request: web.Request) -> web.Response:
         """Take a lock from all its holders; the next in the queue gets it.

@@ -17,11 +17,13 @@ from coordsvc.server.admin.access import Access, changing, require_caller
 from coordsvc.server.admin.asking import (
     body_of,
     consistency_of,
+    first_of,
     limit_of,
     number_of,
     page_of,
     text_in,
 )
+from coordsvc.server.admin.portions import in_portions, listed
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.local import Local
@@ -52,14 +54,11 @@ class Sessions:
         after = number_of(request.query.get("after", "0"), "after")
         replica = await self._local.caught_up(*consistency_of(request))
         by_id = replica.machine.sessions.by_id
-        page, more = page_of((session for session in by_id if session > after), limit)
-        return web.json_response(
-            {
-                "sessions": [
-                    views.session(by_id[each], _remaining(replica, each)) for each in page
-                ],
-                "next": None if more is None else str(more),
-            }
+        page, more = page_of([session for session in by_id if session > after], limit)
+        shown = [views.session(by_id[each], _remaining(replica, each)) for each in page]
+        return await in_portions(
+            {"sessions": listed(shown), "next": None if more is None else str(more)},
+            replica.applied,
         )
 
     async def session(self, request: web.Request) -> web.Response:
@@ -70,8 +69,8 @@ class Sessions:
         if held is None:
             raise problem_of(codes.SESSION_EXPIRED, f"there is no session {wanted}")
         view = views.session(held, _remaining(replica, wanted))
-        view["ephemeral_paths"] = sorted(held.ephemerals)[:LISTED_MAX]
-        view["lock_paths"] = sorted(set(held.claims.values()))[:LISTED_MAX]
+        view["ephemeral_paths"] = first_of(held.ephemerals, LISTED_MAX)
+        view["lock_paths"] = first_of(set(held.claims.values()), LISTED_MAX)
         return web.json_response(view)
 
     async def end(self, request: web.Request) -> web.Response:

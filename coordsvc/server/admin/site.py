@@ -20,6 +20,7 @@ from coordsvc.server.admin.health import Health
 from coordsvc.server.admin.locks import Locks
 from coordsvc.server.admin.measures import Measures
 from coordsvc.server.admin.members import Members
+from coordsvc.server.admin.portions import REVISION
 from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.admin.relay import Relay
 from coordsvc.server.admin.sessions import Sessions
@@ -125,7 +126,7 @@ class AdminSite:
         for name, value in SECURITY_HEADERS.items():
             response.headers[name] = value
         response.headers.setdefault("Content-Security-Policy", CONTENT_POLICY)
-        response.headers.setdefault("X-Coordsvc-Revision", str(replica.applied))
+        response.headers.setdefault(REVISION, str(replica.applied))
         response.headers.setdefault("X-Coordsvc-Term", str(replica.raft.term))
         response.headers.setdefault("X-Coordsvc-Leader", replica.raft.leader or "")
         response.headers.setdefault("X-Coordsvc-Time", str(self._server.cluster_ms()))

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from heapq import nsmallest
 from http import HTTPStatus
+from typing import NamedTuple
 
 from aiohttp import web
 
 from coordsvc.base import limits, paths
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin import views
-from coordsvc.server.admin.asking import consistency_of, limit_of, number, path_of, switch
+from coordsvc.server.admin.asking import consistency_of, first_of, limit_of, number, path_of, switch
+from coordsvc.server.admin.portions import in_portions
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
+from coordsvc.state.events import Stat
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.znode import Znode
 
@@ -35,18 +37,15 @@ class Tree:
         """Show a node, and with ?children those below it, as deep as ?depth says."""
         path = path_of(request)
         depth = number(request, "depth", 1, most=limits.PATH_DEPTH_MAX)
-        page = Page(limit_of(request), with_data=switch(request, "data"))
+        limit, with_data = limit_of(request), switch(request, "data")
         wants_children = switch(request, "children") or "depth" in request.query
         machine = (await self._local.caught_up(*consistency_of(request))).machine
         node = machine.tree.nodes.get(path)
         if node is None:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
-        view = page.view(machine, path, node)
-        if wants_children:
-            page.add_children(
-                view, machine, path, node, depth=depth, after=request.query.get("after")
-            )
-        return web.json_response(view)
+        page = Page(machine, limit, with_data=with_data)
+        noted = page.note(path, node, depth if wants_children else 0, request.query.get("after"))
+        return await in_portions(_view(noted, with_data=with_data), machine.revision)
 
     async def node(self, request: web.Request) -> web.Response:
         """Answer the data of a node as it is; its numbers are in the headers."""
@@ -71,60 +70,66 @@ class Tree:
         )
 
 
+class Noted(NamedTuple):
+    """What is to be shown of a node, as it was when it was asked for."""
+
+    path: str
+    stat: Stat
+    data: bytes | None
+    holders: int
+    waiters: int
+    children: list[Noted] | None
+    next: str | None
+    """The name to ask on `after`, where the list of children had to be cut."""
+
+
 class Page:
     """One answer about a part of the tree: bounded in nodes, and in bytes of paths and data."""
 
-    def __init__(self, nodes_max: int, *, with_data: bool) -> None:
+    def __init__(self, machine: StateMachine, nodes_max: int, *, with_data: bool) -> None:
+        self._machine = machine
         self._nodes_left = nodes_max
         self._bytes_left = limits.PAGE_BYTES_MAX
         self._with_data = with_data
 
-    def view(self, machine: StateMachine, path: str, node: Znode) -> Json:
-        """Return one node."""
-        lock = machine.locks.by_path.get(path)
+    def note(self, path: str, node: Znode, depth: int, after: str | None = None) -> Noted:
+        """Return a node with `depth` levels of children in order of name, as far as they go."""
+        lock = self._machine.locks.by_path.get(path)
         held, waiting = (len(lock.holders), len(lock.queue)) if lock is not None else (0, 0)
-        view: Json = {
-            "path": path,
-            "name": paths.name_of(path),
-            "stat": views.stat(node),
-            "lock": {"holders": held, "waiters": waiting},
-        }
         self._bytes_left -= len(path.encode())
         if self._with_data:
             self._bytes_left -= len(node.data or b"")
-            view |= views.data(node.data)
-        return view
+        children, more = self._children(path, node, depth, after) if depth else (None, None)
+        return Noted(path, node.stat(), node.data, held, waiting, children, more)
 
-    def add_children(
-        self,
-        view: Json,
-        machine: StateMachine,
-        path: str,
-        node: Znode,
-        *,
-        depth: int,
-        after: str | None,
-    ) -> None:
-        """Add the children to the view of their parent, in order of name, as far as they go.
-
-        `next` is the name to ask on `after`, where the list had to be cut.
-        """
+    def _children(
+        self, path: str, node: Znode, depth: int, after: str | None
+    ) -> tuple[list[Noted], str | None]:
         least = paths.join(path, after) if after is not None else ""
-        found = nsmallest(
-            self._nodes_left + 1, (child for child in node.children or () if child > least)
+        found = first_of(
+            [each for each in node.children or () if each > least], self._nodes_left + 1
         )
-        children: list[Json] = []
+        children: list[Noted] = []
+        nodes = self._machine.tree.nodes
         for child_path in found:
             if self._nodes_left == 0 or self._bytes_left <= 0:
-                break
-            child = machine.tree.nodes[child_path]
+                return children, paths.name_of(children[-1].path) if children else after or ""
+            child = nodes[child_path]
             self._nodes_left -= 1
-            child_view = self.view(machine, child_path, child)
-            if depth > 1 and child.children:
-                self.add_children(
-                    child_view, machine, child_path, child, depth=depth - 1, after=None
-                )
-            children.append(child_view)
-        view["children"] = children
-        is_cut = len(children) < len(found)
-        view["next"] = (children[-1]["name"] if children else after or "") if is_cut else None
+            children.append(self.note(child_path, child, depth - 1 if child.children else 0))
+        return children, None
+
+
+def _view(node: Noted, *, with_data: bool) -> Json:
+    view: Json = {
+        "path": node.path,
+        "name": paths.name_of(node.path),
+        "stat": views.stat(node.stat),
+        "lock": {"holders": node.holders, "waiters": node.waiters},
+    }
+    if with_data:
+        view |= views.data(node.data)
+    if node.children is not None:
+        view["children"] = (_view(each, with_data=with_data) for each in node.children)
+        view["next"] = node.next
+    return view

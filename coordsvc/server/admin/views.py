@@ -2,23 +2,25 @@
 
 Ids of sessions are decimal strings, because JSON readers lose digits of large numbers; revisions
 and tokens, which count from 1, are numbers. Times are milliseconds since 1970, durations are
-numbers with their unit in the name.
+numbers with their unit in the name. Long lists are generators, for `portions.py`; what they show
+was noted when the view was made.
 """
 
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import TypeAlias
 
 from coordsvc.base import limits
 from coordsvc.base.ids import Millis
 from coordsvc.base.vocabulary import messages, ops
+from coordsvc.state.events import Stat
 from coordsvc.state.locks import Claim, Lock
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.sessions import Session
-from coordsvc.state.znode import Znode
+from coordsvc.state.znode import STAT_KIND, STAT_OWNER
 
 Json: TypeAlias = dict[str, object]
 
@@ -30,10 +32,11 @@ KINDS = {
 }
 
 
-def stat(node: Znode) -> Json:
+def stat(numbers: Stat) -> Json:
     """Return the numbers of a node by name."""
-    fields: Json = dict(zip(messages.STAT_FIELDS, node.stat(), strict=True))
-    return fields | {"owner": str(node.owner) if node.owner else None, "kind": KINDS[node.kind]}
+    fields: Json = dict(zip(messages.STAT_FIELDS, numbers, strict=True))
+    owner = numbers[STAT_OWNER]
+    return fields | {"owner": str(owner) if owner else None, "kind": KINDS[numbers[STAT_KIND]]}
 
 
 def data(value: bytes | None) -> Json:
@@ -59,20 +62,21 @@ def lock(machine: StateMachine, path: str, most: int = limits.LOCK_QUEUE_MAX) ->
     }
 
 
-def _claims(machine: StateMachine, claims: Iterable[Claim]) -> list[Json]:
+def _claims(machine: StateMachine, claims: Iterable[Claim]) -> Iterator[Json]:
     by_id = machine.sessions.by_id
-    return [
+    noted = [(claim, by_id[claim.session], claim.token, claim.since_ms) for claim in claims]
+    return (
         {
-            "session": str(claim.session),
-            "client": by_id[claim.session].client_name,
-            "address": by_id[claim.session].address,
+            "session": str(owner.id),
+            "client": owner.client_name,
+            "address": owner.address,
             "shared": claim.shared,
-            "token": claim.token or None,
-            "since": claim.since_ms,
+            "token": token or None,
+            "since": since_ms,
             "note": claim.note,
         }
-        for claim in claims
-    ]
+        for claim, owner, token, since_ms in noted
+    )
 
 
 def session(held: Session, remaining_ms: Millis | None) -> Json:

@@ -27,6 +27,7 @@ from coordsvc.server.clients.listening import Listeners
 from coordsvc.server.clients.slices import Slices
 from coordsvc.server.clients.strangers import Strangers
 from coordsvc.server.clients.together import FEW, Together
+from coordsvc.server.clients.words import Words
 from coordsvc.server.counters import Counters
 from coordsvc.server.driver import Driver, monotonic_ms
 from coordsvc.server.intake import FEW_BYTES, Intake
@@ -59,8 +60,7 @@ class ClientPort:
         self.zookeeper = zookeeper
         self._crowds = hall.crowd, zookeeper.crowd, zookeeper.backlogs
         self.driver = driver
-        self.words: Callable[[str], bytes | None] = lambda _word: None
-        """Return what an operator's word of four letters is answered; None: it is no such word."""
+        self.words = Words(zookeeper.surveys, driver.counters)
         self.connections: dict[Talk, ClientSocket] = {}
         """By conversation."""
         self.sockets: dict[ClientSocket, None] = {}
@@ -336,15 +336,11 @@ class ClientSocket(asyncio.Protocol):
         language = language_of(first)
         if language is None or transport is None or self not in port.sockets:
             return None
-        if language == WORD:
-            if transport.is_closing():  # it is answered: this is the next portion behind it
-                return None
-            text = port.words(first[:WORD_BYTES].decode())
-            if text is not None:
-                self._counters.bytes_out += len(text)
-                transport.write(text)
-                transport.close()
-                return None
+        if language == WORD and port.words.take(first[:WORD_BYTES].decode(), transport):
+            self._first = first[:WORD_BYTES]  # whatever comes behind it is dropped
+            if port.owes:
+                self._driver.schedule()
+            return None
         shown = self._shown_by_certificate(transport)
         if language == ZOOKEEPER:
             if (sock := transport.get_extra_info("socket")) is not None:
@@ -410,6 +406,8 @@ class ClientSocket(asyncio.Protocol):
         self._port.intake.forget(self)
         if not self._driver.stopped:
             self.flush()
+        if self._transport in self._port.words.owed:
+            return True
         if self._port.hosts.connections_max or self._transport is None:
             return False
         self._port.closing.add(self._transport.close)

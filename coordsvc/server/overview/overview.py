@@ -8,7 +8,7 @@ import os
 import platform
 import resource
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -58,14 +58,14 @@ class Overview:
 
     def attach(self) -> None:
         """Have words and /zookeeper/config answered from here."""
-        self._server.clients.words = self._word
+        self._server.clients.words.answer = self._word
         self._server.zookeeper.config = lambda revision: self._config_at(revision).encode()
 
-    def _word(self, word: str) -> bytes | None:
+    def _word(self, word: str) -> str | Iterator[str] | None:
         """Return the answer to a four-letter word; None if it is no such word."""
         if word not in WORDS:
             return None
-        return answer(word, self, self._server.settings.zookeeper_words).encode()
+        return answer(word, self, self._server.settings.zookeeper_words)
 
     @property
     def is_serving(self) -> bool:
@@ -104,14 +104,12 @@ class Overview:
             return LEADER
         return OBSERVER if self._replica.node in membership.learners else FOLLOWER
 
-    def connections(self) -> Sequence[ConnectionFacts]:
-        """Return the connections of ZooKeeper clients."""
+    def connections(self, *, secure: bool | None = None) -> Iterator[ConnectionFacts]:
+        """Yield the connections of ZooKeeper clients: all, or those with TLS or without."""
         now, wall = monotonic_ms(), wall_ms()
-        return [
-            talk.facts(now, wall, secure=socket.secure)
-            for talk, socket in self._server.clients.connections.items()
-            if isinstance(talk, ZooKeeperConversation)
-        ]
+        for talk, client in self._server.clients.connections.copy().items():
+            if secure in (None, client.secure) and isinstance(talk, ZooKeeperConversation):
+                yield talk.facts(now, wall)
 
     def sessions(self) -> Sequence[SessionFacts]:
         """Return all sessions in order of id."""

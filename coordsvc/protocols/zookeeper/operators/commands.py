@@ -20,7 +20,10 @@ Json: TypeAlias = dict[str, object]
 
 
 def answer(name: str, facts: Facts) -> Json:
-    """Return the answer to a command by its name or one of its other names."""
+    """Return the answer to a command by its name or one of its other names.
+
+    Lists of connections are generators, to be taken in portions.
+    """
     full = OTHER_NAMES.get(name, name)
     command = COMMANDS.get(full)
     if command is None:
@@ -86,19 +89,17 @@ def _state_of(server: ServerFacts) -> str:
 
 
 def _stats(facts: Facts) -> Json:
-    connections = facts.connections()
-    return {
-        **_server_stats(facts),
-        "connections": [_counts(each) for each in connections if not each.secure],
-        "secure_connections": [_counts(each) for each in connections if each.secure],
-    }
+    return {**_server_stats(facts), **_listed(facts, _counts)}
 
 
 def _connections(facts: Facts) -> Json:
-    connections = facts.connections()
+    return _listed(facts, _details)
+
+
+def _listed(facts: Facts, view: Callable[[ConnectionFacts], Json]) -> Json:
     return {
-        "connections": [_details(each) for each in connections if not each.secure],
-        "secure_connections": [_details(each) for each in connections if each.secure],
+        "connections": (view(each) for each in facts.connections(secure=False)),
+        "secure_connections": (view(each) for each in facts.connections(secure=True)),
     }
 
 

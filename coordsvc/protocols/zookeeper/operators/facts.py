@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
@@ -85,7 +85,6 @@ class ConnectionFacts:
     last_response_ms: int
     last_latency_ms: int
     latency: Latency
-    secure: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,8 +136,11 @@ class Facts(Protocol):
     def server(self) -> ServerFacts:
         """Return the server as a whole."""
 
-    def connections(self) -> Sequence[ConnectionFacts]:
-        """Return the connections of ZooKeeper clients, without those that ask words."""
+    def connections(self, *, secure: bool | None = None) -> Iterator[ConnectionFacts]:
+        """Yield the connections of ZooKeeper clients, without those that ask words.
+
+        All, or those with TLS or without; each as it is when its turn comes.
+        """
 
     def sessions(self) -> Sequence[SessionFacts]:
         """Return all sessions in order of id."""

@@ -7,8 +7,8 @@ from typing import TypeAlias
 from coordsvc.base.ids import Millis
 from coordsvc.protocols.zookeeper.operators.facts import ConnectionFacts, Latency
 
-Connection: TypeAlias = tuple[str, int, int, Millis, int, Millis, bool]
-"""Address, session, requests in line, timeout, last zxid, when it was heard, whether it is TLS."""
+Connection: TypeAlias = tuple[str, int, int, Millis, int, Millis]
+"""Address, session, requests in line, timeout, last zxid, when it was heard."""
 
 
 class Meter:
@@ -69,7 +69,7 @@ class Tally:
 
     def facts(self, about: Connection, now: Millis, wall_now: Millis) -> ConnectionFacts:
         """Return what operators are told; `wall_now` is ms since 1970."""
-        address, session, queued, timeout_ms, zxid, heard_at, secure = about
+        address, session, queued, timeout_ms, zxid, heard_at = about
         return ConnectionFacts(
             address,
             session,
@@ -84,7 +84,6 @@ class Tally:
             wall_now - (now - heard_at),
             self.meter.last,
             self.meter.latency(),
-            secure,
         )
 
     def reset(self) -> None:

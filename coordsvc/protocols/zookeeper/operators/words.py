@@ -6,7 +6,7 @@ them. Source: the answers of a ZooKeeper 3.8.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Final
 
@@ -24,8 +24,11 @@ BYTES: Final = 4
 NOT_SERVING: Final = "This ZooKeeper instance is not currently serving requests\n"
 
 
-def answer(word: str, facts: Facts, allowed: frozenset[str]) -> str:
-    """Return what is to be sent before the connection is closed."""
+def answer(word: str, facts: Facts, allowed: frozenset[str]) -> str | Iterator[str]:
+    """Return what is to be sent before the connection is closed.
+
+    What monitors ask often and grows with the connections is made line by line, as it is taken.
+    """
     if word not in allowed:
         return f"{word} is not executed because it is not in the whitelist.\n"
     if word not in _ALWAYS and not facts.is_serving:
@@ -45,10 +48,10 @@ def _srvr(facts: Facts) -> str:
     return f"Zookeeper version: {VERSION_TEXT}\n" + _summary(facts.server())
 
 
-def _stat(facts: Facts) -> str:
-    clients = "".join(f"{_client(each)})\n" for each in facts.connections())
-    head = f"Zookeeper version: {VERSION_TEXT}\nClients:\n{clients}\n"
-    return head + _summary(facts.server())
+def _stat(facts: Facts) -> Iterator[str]:
+    clients = (f"{_client(each)})\n" for each in facts.connections())
+    head = f"Zookeeper version: {VERSION_TEXT}\nClients:\n"
+    return chain([head], clients, ["\n" + _summary(facts.server())])
 
 
 def _summary(server: ServerFacts) -> str:
@@ -76,8 +79,8 @@ def _client(each: ConnectionFacts) -> str:
     return f" /{each.address}[1](queued={each.queued},recved={each.received},sent={each.sent}"
 
 
-def _cons(facts: Facts) -> str:
-    return "".join(f"{_client(each)},{_details(each)})\n" for each in facts.connections()) + "\n"
+def _cons(facts: Facts) -> Iterator[str]:
+    return chain((f"{_client(each)},{_details(each)})\n" for each in facts.connections()), ["\n"])
 
 
 def _details(each: ConnectionFacts) -> str:
@@ -119,7 +122,7 @@ def _dump(facts: Facts) -> str:
     ]
     for each in owners:
         lines += [f"{each.id:#x}:", *(f"\t{path}" for path in each.ephemerals)]
-    connections = facts.connections()
+    connections = list(facts.connections())
     lines += ["Connections dump:", f"Connections Sets (1)/({len(connections)}):"]
     lines += (f"\tip: /{each.address} sessionId: {each.session:#x}" for each in connections)
     return _joined(lines)
@@ -181,7 +184,7 @@ def _joined(lines: Iterable[str]) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-WORDS: Final[Mapping[str, Callable[[Facts], str]]] = {
+WORDS: Final[Mapping[str, Callable[[Facts], str | Iterator[str]]]] = {
     "ruok": _ruok,
     "isro": _isro,
     "srvr": _srvr,

@@ -110,3 +110,9 @@ async def test_a_page_ends_where_paths_are_very_long(node, monkeypatch):
     monkeypatch.setattr(limits, "PAGE_BYTES_MAX", 1_000)
     _, seen = await node.get("/v1/tree/top?children")
     assert (len(seen["children"]), seen["next"][0]) == (2, "b")
+
+
+async def test_the_deepest_tree_is_shown_whole(node):
+    await node.create("/a" * limits.PATH_DEPTH_MAX)
+    response = await node.http.get(f"/v1/tree?depth={limits.PATH_DEPTH_MAX}")
+    assert (await response.text()).count('"name": "a"') == limits.PATH_DEPTH_MAX

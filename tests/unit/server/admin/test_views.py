@@ -11,7 +11,7 @@ from coordsvc.state.znode import Znode
 
 
 def test_a_stat_has_every_field_by_name():
-    seen = views.stat(Znode(b"xy", 7, 1_000, owner=2**60))
+    seen = views.stat(Znode(b"xy", 7, 1_000, owner=2**60).stat())
     assert set(seen) == set(messages.STAT_FIELDS)
     assert (seen["czxid"], seen["data_length"], seen["owner"]) == (7, 2, str(2**60))
 

@@ -319,7 +319,7 @@ async def test_the_first_bytes_choose_the_language(port):
 
 
 async def test_an_operators_word_is_answered_and_that_is_all(port):
-    port.words = lambda word: b"imok" if word == "ruok" else None
+    port.words.answer = lambda word: "imok" if word == "ruok" else None
     reader, writer = await dial(port)
     writer.write(b"ru")
     await asyncio.sleep(0.01)

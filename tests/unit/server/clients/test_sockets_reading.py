@@ -131,7 +131,7 @@ async def test_what_is_held_is_answered_before_the_end_of_the_stream_closes(port
 
 async def test_a_word_is_answered_once_whatever_comes_behind_it(port):
     asked = []
-    port.words = lambda word: asked.append(word) or b"imok"
+    port.words.answer = lambda word: asked.append(word) or "imok"
     _, writer = await dial(port)
     async with asyncio.timeout(5):
         while not port.sockets:
@@ -291,7 +291,7 @@ async def test_what_follows_a_greeting_that_waits_stays_behind_it_and_is_bounded
 
 
 async def test_words_that_wait_are_answered_although_their_senders_end_their_half(port, greeters):
-    port.words = lambda _word: b"imok"
+    port.words.answer = lambda _word: "imok"
     sockets = greeters()
     for socket in sockets:
         socket.eof_received()

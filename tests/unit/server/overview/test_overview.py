@@ -78,7 +78,7 @@ async def test_what_clients_do_is_counted(node, client, overview):
     assert connection.sent >= 4
     assert words.short_name_of(connection.last_op) == "GETC"
     assert connection.timeout_ms == 10_000
-    assert not connection.secure
+    assert [len(list(overview.connections(secure=each))) for each in (False, True)] == [1, 0]
     assert overview.watches() == {connection.session: ["/none", "/"]}
     (session,) = [each for each in overview.sessions() if each.id == connection.session]
     assert session.ephemerals == ("/e",)
@@ -92,12 +92,12 @@ async def test_what_clients_do_is_counted(node, client, overview):
     assert numbers["open_file_descriptor_count"] > 3
     overview.reset_server()
     overview.reset_connections()
-    assert overview.server().received == overview.connections()[0].received == 0
+    assert overview.server().received == next(overview.connections()).received == 0
 
 
 async def test_every_word_can_be_said_of_a_real_node(node, client, overview):
     for word in words.WORDS:
-        text = words.answer(word, overview, ALL)
+        text = "".join(words.answer(word, overview, ALL))
         assert text, word
     assert words.answer("conf", overview, ALL).startswith("clientPort=")
     assert "admin-token" not in overview.initial_configuration()
@@ -160,3 +160,16 @@ async def test_curator_is_not_led_to_ports_that_it_may_be_unable_to_use(
     monkeypatch.setattr(Overview, "_members_of", lambda _overview, _view: members)
     monkeypatch.setattr(node.server, "settings", replace(node.server.settings, **settings))
     assert ("h:2181" in overview.config_text()) == is_listed
+
+
+async def test_a_long_answer_reaches_who_says_more_and_ends_its_half(node, client):
+    node.server.clients.words.answer = lambda _word: iter(["line\n"] * 100_000)
+    reader, writer = await asyncio.open_connection(*client.hosts[0])
+    writer.write(b"cons")
+    async with asyncio.timeout(10):
+        while not node.server.clients.words.owed:
+            await asyncio.sleep(0)
+        writer.write(b"\ncons\n")
+        writer.write_eof()
+        assert await reader.read() == b"line\n" * 100_000
+    writer.close()

@@ -25,16 +25,17 @@ class FakeFacts:
             self.mode, self.read_only, Latency(1, 2.25, 4), 9, 8, 2, 3, 0x1F, 6, 330, (38, 32, 92)
         )
 
-    def connections(self):
-        return [
+    def connections(self, *, secure=None):
+        clear, over_tls = (
             ConnectionFacts(
                 "127.0.0.1:60108", 0x100, 0, 4, 3, numbers.GET_CHILDREN2, 1_795_647_469_681,
-                10_000, 3, 2, 1_795_647_469_700, 1, Latency(0, 1.6, 4), False,
+                10_000, 3, 2, 1_795_647_469_700, 1, Latency(0, 1.6, 4),
             ),
             ConnectionFacts(
-                "[::1]:7", 0x200, 1, 1, 0, None, 5, 4_000, 0, 0, 0, 0, Latency(0, 0.0, 0), True
+                "[::1]:7", 0x200, 1, 1, 0, None, 5, 4_000, 0, 0, 0, 0, Latency(0, 0.0, 0)
             ),
-        ]  # fmt: skip
+        )  # fmt: skip
+        return iter({None: [clear, over_tls], False: [clear], True: [over_tls]}[secure])
 
     def sessions(self):
         return [SessionFacts(0x100, 10_000, ("/e", "/f")), SessionFacts(0x200, 4_000, ())]

@@ -10,7 +10,7 @@ ALONE = ()
 
 
 def told(name, **of):
-    return json.loads(json.dumps(answer(name, FakeFacts(**of))))
+    return json.loads(json.dumps(answer(name, FakeFacts(**of)), default=list))
 
 
 @pytest.mark.parametrize("name", [*COMMANDS, *OTHER_NAMES])

@@ -21,7 +21,7 @@ Node count: 6
 
 
 def said(word, **of):
-    return answer(word, FakeFacts(**of), ALL)
+    return "".join(answer(word, FakeFacts(**of), ALL))
 
 
 def test_words_for_probes_have_no_line_end():

@@ -1,0 +1,60 @@
+"""Long answers in JSON are written out a portion in each turn of the event loop.
+
+Ten thousand nodes or connections take a tenth of a second, for which every client would wait.
+So a page notes what it is to show, at one revision, and leaves the rest to generators.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Iterator
+from time import perf_counter
+from types import GeneratorType
+from typing import Final
+
+from aiohttp import web
+
+from coordsvc.base.ids import Index
+from coordsvc.server.admin.views import Json
+
+TURN_S: Final = 0.001
+REVISION: Final = "X-Coordsvc-Revision"
+
+
+async def in_portions(view: Json, revision: Index | None = None) -> web.Response:
+    """Return the answer of a view, which shows the state at `revision` if it shows any.
+
+    A generator stands for a list: as a value of `view`, or of an object in such a list.
+    """
+    pieces: list[str] = []
+    until = perf_counter() + TURN_S
+    for piece in _pieces_of(view):
+        pieces.append(piece)
+        if perf_counter() > until:
+            await asyncio.sleep(0)
+            until = perf_counter() + TURN_S
+    headers = {} if revision is None else {REVISION: str(revision)}
+    return web.json_response(text="".join(pieces), headers=headers)
+
+
+def listed(views: list[Json]) -> Iterator[Json]:
+    """Return views that are made already as a list that is written out in portions."""
+    yield from views
+
+
+def _pieces_of(value: object) -> Iterator[str]:
+    if isinstance(value, GeneratorType):
+        yield "["
+        for place, item in enumerate(value):
+            if place:
+                yield ", "
+            yield from _pieces_of(item)
+        yield "]"
+    elif isinstance(value, dict) and GeneratorType in map(type, value.values()):
+        for place, (name, item) in enumerate(value.items()):
+            yield f"{', ' if place else '{'}{json.dumps(name)}: "
+            yield from _pieces_of(item)
+        yield "}"
+    else:
+        yield json.dumps(value)

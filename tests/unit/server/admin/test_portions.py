@@ -1,0 +1,77 @@
+"""Long answers are written out in portions, and show the state as it was when they were asked."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from coordsvc.base.vocabulary import ops
+from coordsvc.server.admin import portions
+from coordsvc.server.admin.portions import REVISION, in_portions, listed
+
+NAMES = st.text(max_size=3)
+OBJECTS = st.recursive(
+    st.dictionaries(NAMES, st.none() | st.integers() | st.text(), max_size=3),
+    lambda inner: st.dictionaries(NAMES, st.integers() | st.lists(inner, max_size=3), max_size=3),
+)
+
+
+def lazily(view):
+    return {
+        name: listed([lazily(each) for each in value]) if isinstance(value, list) else value
+        for name, value in view.items()
+    }
+
+
+@given(OBJECTS)
+def test_generators_are_written_as_lists_are(view):
+    assert "".join(portions._pieces_of(lazily(view))) == json.dumps(view)
+
+
+@pytest.mark.parametrize(("turn_s", "most"), [(-1, 1), (60, 100)])
+async def test_others_have_their_turn_when_the_time_is_used(monkeypatch, turn_s, most):
+    monkeypatch.setattr(portions, "TURN_S", turn_s)
+    made, in_turns = [], []
+    answering = asyncio.create_task(in_portions({"all": (made.append(n) for n in range(100))}))
+    while not answering.done():
+        await asyncio.sleep(0)
+        in_turns.append(len(made))
+        made.clear()
+    assert (max(in_turns), sum(in_turns)) == (most, 100)
+    assert REVISION not in answering.result().headers
+
+
+@pytest.mark.parametrize(
+    "place", ["tree?depth=2&data", "locks", "locks/p/l", "sessions", "changes"]
+)
+async def test_what_changes_meanwhile_is_not_in_a_page(node, monkeypatch, place):
+    one, two = await node.open_session(), await node.open_session()
+    await node.create("/p/a", b"old")
+    for session in (one, two):
+        await node.acquire("/p/l", session)
+    monkeypatch.setattr("coordsvc.server.admin.sessions._remaining", lambda *_: None)
+    before, revision = (await node.get(f"/v1/{place}"))[1], node.machine.revision
+    pieces_of, begun, changed = portions._pieces_of, asyncio.Event(), asyncio.Event()
+
+    def once_changed(value):
+        begun.set()
+        while not changed.is_set():
+            yield ""
+        yield from pieces_of(value)
+
+    monkeypatch.setattr(portions, "_pieces_of", once_changed)
+    asking = asyncio.ensure_future(node.http.get(f"/v1/{place}"))
+    try:
+        await asyncio.wait_for(begun.wait(), 5)
+        await node.do(ops.SET, "/p/a", b"new", -1, [], session=two)
+        await node.create("/p/b", b"", ops.EPHEMERAL, two)
+        await node.do(ops.END_SESSION, one, "")
+    finally:
+        changed.set()
+    response = await asking
+    assert (await response.json(), int(response.headers[REVISION])) == (before, revision)
+    assert (await node.get(f"/v1/{place}"))[1] != before
