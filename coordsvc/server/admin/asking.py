@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection
+from collections.abc import Iterable
 from heapq import nsmallest
 from http import HTTPStatus
 from typing import Final, TypeVar
@@ -124,14 +124,14 @@ def limit_of(request: web.Request) -> int:
     return number(request, "limit", _PAGE, most=_PAGE_MAX)
 
 
-def first_of(found: Collection[T], count: int) -> list[T]:
-    """Return the first so many in order."""
-    return sorted(found)[:count] if count * _SORTED_SHARE > len(found) else nsmallest(count, found)
+def first_of(found: Iterable[T], count: int, *, among: int) -> list[T]:
+    """Return the first so many in order, of at most `among`."""
+    return sorted(found)[:count] if count * _SORTED_SHARE > among else nsmallest(count, found)
 
 
-def page_of(found: Collection[T], limit: int) -> tuple[list[T], T | None]:
+def page_of(found: Iterable[T], limit: int, *, among: int) -> tuple[list[T], T | None]:
     """Return the first so many in order, and the last of them if there are more."""
-    first = first_of(found, limit + 1)
+    first = first_of(found, limit + 1, among=among)
     page = first[:limit]
     return page, page[-1] if len(first) > limit else None
 

@@ -55,21 +55,16 @@ class Locks:
         limit = limit_of(request)
         prefix, after = request.query.get("prefix", paths.ROOT), request.query.get("after", "")
         machine = (await self._local.caught_up(*consistency_of(request))).machine
-        page, more = page_of(
-            [
-                path
-                for path in machine.locks.by_path
-                if path > after and paths.is_within(path, prefix)
-            ],
-            limit,
-        )
+        by_path = machine.locks.by_path
+        behind = (path for path in by_path if path > after and paths.is_within(path, prefix))
+        page, more = page_of(behind, limit, among=len(by_path))
         shown: list[Json] = []
         room, room_bytes = CLAIMS_MAX, limits.PAGE_BYTES_MAX
         for path in page:
             if room <= 0 or room_bytes <= 0:  # thousands may wait for each
                 more = page[len(shown) - 1]
                 break
-            live = machine.locks.by_path[path]
+            live = by_path[path]
             claims = (
                 *islice(live.holders.values(), LISTED_MAX),
                 *islice(live.queue.values(), LISTED_MAX),

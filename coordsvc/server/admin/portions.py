@@ -9,9 +9,10 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterator
+from itertools import islice
 from time import perf_counter
 from types import GeneratorType
-from typing import Final
+from typing import Final, TypeGuard
 
 from aiohttp import web
 
@@ -19,6 +20,8 @@ from coordsvc.base.ids import Index
 from coordsvc.server.admin.views import Json
 
 TURN_S: Final = 0.001
+TOGETHER: Final = 32
+"""So many items are encoded in one call; one by one they take twice as long."""
 REVISION: Final = "X-Coordsvc-Revision"
 
 
@@ -46,15 +49,29 @@ def listed(views: list[Json]) -> Iterator[Json]:
 def _pieces_of(value: object) -> Iterator[str]:
     if isinstance(value, GeneratorType):
         yield "["
-        for place, item in enumerate(value):
-            if place:
-                yield ", "
-            yield from _pieces_of(item)
+        yield from _items_of(value)
         yield "]"
-    elif isinstance(value, dict) and GeneratorType in map(type, value.values()):
+    elif _has_generators(value):
         for place, (name, item) in enumerate(value.items()):
             yield f"{', ' if place else '{'}{json.dumps(name)}: "
             yield from _pieces_of(item)
         yield "}"
     else:
         yield json.dumps(value)
+
+
+def _items_of(items: Iterator[object]) -> Iterator[str]:
+    comma = ""
+    while some := list(islice(items, TOGETHER)):
+        if any(map(_has_generators, some)):
+            for item in some:
+                yield comma
+                yield from _pieces_of(item)
+                comma = ", "
+        else:
+            yield comma + json.dumps(some)[1:-1]
+        comma = ", "
+
+
+def _has_generators(value: object) -> TypeGuard[Json]:
+    return isinstance(value, dict) and GeneratorType in map(type, value.values())

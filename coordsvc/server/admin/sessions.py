@@ -54,7 +54,7 @@ class Sessions:
         after = number_of(request.query.get("after", "0"), "after")
         replica = await self._local.caught_up(*consistency_of(request))
         by_id = replica.machine.sessions.by_id
-        page, more = page_of([session for session in by_id if session > after], limit)
+        page, more = page_of((each for each in by_id if each > after), limit, among=len(by_id))
         shown = [views.session(by_id[each], _remaining(replica, each)) for each in page]
         return await in_portions(
             {"sessions": listed(shown), "next": None if more is None else str(more)},
@@ -69,8 +69,9 @@ class Sessions:
         if held is None:
             raise problem_of(codes.SESSION_EXPIRED, f"there is no session {wanted}")
         view = views.session(held, _remaining(replica, wanted))
-        view["ephemeral_paths"] = first_of(held.ephemerals, LISTED_MAX)
-        view["lock_paths"] = first_of(set(held.claims.values()), LISTED_MAX)
+        owned, locked = held.ephemerals, set(held.claims.values())
+        view["ephemeral_paths"] = first_of(owned, LISTED_MAX, among=len(owned))
+        view["lock_paths"] = first_of(locked, LISTED_MAX, among=len(locked))
         return web.json_response(view)
 
     async def end(self, request: web.Request) -> web.Response:

@@ -106,9 +106,9 @@ class Page:
         self, path: str, node: Znode, depth: int, after: str | None
     ) -> tuple[list[Noted], str | None]:
         least = paths.join(path, after) if after is not None else ""
-        found = first_of(
-            [each for each in node.children or () if each > least], self._nodes_left + 1
-        )
+        below = node.children or ()
+        behind = (each for each in below if each > least)
+        found = first_of(behind, self._nodes_left + 1, among=len(below))
         children: list[Noted] = []
         nodes = self._machine.tree.nodes
         for child_path in found:

@@ -69,10 +69,10 @@ async def test_a_body_that_is_too_large_is_refused(node):
     [(1, ([1], 1)), (2, ([1, 2], 2)), (3, ([1, 2, 3], None)), (9, ([1, 2, 3], None))],
 )
 def test_a_page_says_after_what_to_ask_on_if_there_is_more(limit, page):
-    assert page_of((3, 1, 2), limit) == page
+    assert page_of(iter((3, 1, 2)), limit, among=3) == page
 
 
 @pytest.mark.parametrize("count", [1, 3, 50, 200])
 def test_the_first_few_and_the_first_many_are_found(count):
     found = {number * 37 % 101 for number in range(101)}
-    assert first_of([*found][::-1], count) == sorted(found)[:count]
+    assert first_of([*found][::-1], count, among=len(found)) == sorted(found)[:count]

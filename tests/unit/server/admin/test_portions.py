@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from unittest import mock
 
 import pytest
 from hypothesis import given
@@ -16,7 +17,7 @@ from coordsvc.server.admin.portions import REVISION, in_portions, listed
 NAMES = st.text(max_size=3)
 OBJECTS = st.recursive(
     st.dictionaries(NAMES, st.none() | st.integers() | st.text(), max_size=3),
-    lambda inner: st.dictionaries(NAMES, st.integers() | st.lists(inner, max_size=3), max_size=3),
+    lambda inner: st.dictionaries(NAMES, st.integers() | st.lists(inner, max_size=5), max_size=3),
 )
 
 
@@ -29,10 +30,11 @@ def lazily(view):
 
 @given(OBJECTS)
 def test_generators_are_written_as_lists_are(view):
-    assert "".join(portions._pieces_of(lazily(view))) == json.dumps(view)
+    with mock.patch.object(portions, "TOGETHER", 2):
+        assert "".join(portions._pieces_of(lazily(view))) == json.dumps(view)
 
 
-@pytest.mark.parametrize(("turn_s", "most"), [(-1, 1), (60, 100)])
+@pytest.mark.parametrize(("turn_s", "most"), [(-1, portions.TOGETHER), (60, 100)])
 async def test_others_have_their_turn_when_the_time_is_used(monkeypatch, turn_s, most):
     monkeypatch.setattr(portions, "TURN_S", turn_s)
     made, in_turns = [], []
