@@ -46,7 +46,7 @@ class LogReset:
 class TakeSnapshot:
     """Write the chunks of `capture` into a snapshot file, a few per turn.
 
-    When it is durable call `Replica.snapshot_taken(meta)`; if it cannot be written, call
+    When it is durable call `Replica.snapshot_taken`; if it cannot be written, call
     `Replica.snapshots.compaction.failed(now)`. Once that says `overtaken`, remove what is written
     and call its `given_up()`.
     """

@@ -231,8 +231,9 @@ class Replica(Turning):
             self.health.await_snapshot(message.meta.index, now)
             self.snapshots.on_chunk(peer, message, self._effects)
 
-    def snapshot_taken(self, meta: SnapshotMeta) -> None:
-        """The snapshot asked for is durable: the log before it may go."""
+    def snapshot_taken(self, meta: SnapshotMeta, size: int) -> None:
+        """The snapshot asked for is durable, with `size` bytes: the log before it may go."""
+        self.snapshots.compaction.last_bytes = size
         self.snapshots.taken(meta, self.now, self._effects)
 
     def snapshot_piece(

@@ -44,6 +44,8 @@ MAKING_UP_BYTES: Final = 2 * limits.MIB
 """… or until so much was sent to clients: more would pile up, as if they did not read."""
 SNAPSHOT_LATE_MS: Final = 20
 """A slice of a snapshot that clients have held up for so long may take half of this."""
+SNAPSHOT_OUTRUN_MS: Final = 5
+"""For so long a slice goes on with the former values of nodes that have changed."""
 MS_PER_CHUNK: Final = 2
 """For so long that other work has held it up, a piece for a follower has a chunk more."""
 LATE_MS: Final = 50
@@ -70,19 +72,24 @@ def wall_ms() -> Millis:
     return _wall_ns() // 1_000_000
 
 
-def next_slice(capture: Capture, paused_at: Millis) -> bytes:
-    """Return the next chunk of a snapshot, several after a long pause; nothing at its end.
+def next_slice(capture: Capture, paused_at: Millis, logged_bytes: int) -> bytes | None:
+    """Return the next chunk of a snapshot, or several; None at its end.
 
-    With one in every few rounds of a busy loop it would take minutes, while the log grows.
+    With one in every few rounds of a busy loop it would take minutes, while the log grows. And
+    where more than one is overwritten between two, the state would end up in memory twice: then it
+    gains on the `logged_bytes` since the last slice.
     """
     now = monotonic_ms()
     until = now + SNAPSHOT_LATE_MS // 2 if now - paused_at >= SNAPSHOT_LATE_MS else 0
     chunks: list[bytes] = []
+    owed_bytes = 2 * logged_bytes
     while (chunk := capture.next_chunk()) is not None:
         chunks.append(chunk)
-        if monotonic_ms() >= until:
+        owed_bytes -= len(chunk)
+        hurries = owed_bytes > 0 and capture.is_outrun
+        if monotonic_ms() >= max(until, now + SNAPSHOT_OUTRUN_MS if hurries else 0):
             break
-    return b"".join(chunks)
+    return b"".join(chunks) if chunks else None
 
 
 class Sender(Protocol):
@@ -303,16 +310,11 @@ class Driver:
             writer = await run(
                 self._snapshots, lambda: self._vault.begin(job.meta, version=job.capture.version)
             )
-            paused_at = monotonic_ms()
-            while chunk := next_slice(job.capture, paused_at):
-                if compaction.overtaken:
-                    job.capture.abandon()
-                    await run(self._snapshots, writer.abort)
-                    compaction.given_up()
-                    return
-                await run(self._snapshots, writer.write, chunk)
-                paused_at = monotonic_ms()
-                await asyncio.sleep(SNAPSHOT_PAUSE_S)
+            if not await self._write_slices(job.capture, writer):
+                job.capture.abandon()
+                await run(self._snapshots, writer.abort)
+                compaction.given_up()
+                return
             file = await run(self._snapshots, writer.commit)
         except DiskFull as error:
             job.capture.abandon()
@@ -324,8 +326,21 @@ class Driver:
         self.counters.snapshot_taken(time.perf_counter() - started, file.size)
         self._log.info("snapshot taken", index=job.meta.index, bytes=file.size)
         await run(self._snapshots, self._vault.keep_sending, self.replica.snapshots.sent_to())
-        self.replica.snapshot_taken(job.meta)
+        self.replica.snapshot_taken(job.meta, file.size)
         self.schedule()
+
+    async def _write_slices(self, capture: Capture, writer: SnapshotWriter) -> bool:
+        """Write all of a capture; False if another's snapshot has overtaken it."""
+        compaction = self.replica.snapshots.compaction
+        paused_at, logged, seen = monotonic_ms(), 0, compaction.logged_bytes
+        while (chunk := next_slice(capture, paused_at, logged)) is not None:
+            if compaction.overtaken:
+                return False
+            await self._loop.run_in_executor(self._snapshots, writer.write, chunk, logged)
+            paused_at = monotonic_ms()
+            await asyncio.sleep(SNAPSHOT_PAUSE_S)
+            logged, seen = compaction.logged_bytes - seen, compaction.logged_bytes
+        return True
 
     async def backup(self, revision: Index) -> tuple[SnapshotFile, SnapshotReader]:
         """Return a snapshot of at least `revision`; take one if there is none yet.

@@ -113,8 +113,13 @@ class Capture:
             pack(header), parts.expiry.containers.due_at.copy(), parts.history.events
         )
 
+    @property
+    def is_outrun(self) -> bool:
+        """Whether the former values of nodes wait in memory; the next chunks begin with them."""
+        return self._rows is not None and self._sweeps[0].is_outrun
+
     def next_chunk(self) -> bytes | None:
-        """Return the next part of the image; None when it is complete."""
+        """Return the next part of the image, which may be empty; None when it is complete."""
         if self._rows is None:
             return None
         chunk: list[bytes] = []
@@ -144,8 +149,11 @@ class Capture:
         for sweep in self._sweeps:
             row = sweep.take()
             while row is not None:
-                count += 1
-                yield pack(row)
+                if row:
+                    count += 1
+                    yield pack(row)
+                else:
+                    yield b""  # NOT_YET has taken as long as a row
                 row = sweep.take()
         for path, due_ms in containers.items():
             count += 1

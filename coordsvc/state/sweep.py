@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeAlias, TypeVar
+from typing import Final, Generic, TypeAlias, TypeVar
 
 from coordsvc.base.paths import ROOT
 from coordsvc.base.values import Value
@@ -16,6 +16,11 @@ V = TypeVar("V")
 Row: TypeAlias = tuple[Value, ...]
 """One thing of the state as plain values. It shares their bytes: packed, a subtree that is deleted
 during a sweep would be copied in one go."""
+
+NOT_YET: Final[Row] = ()
+"""In place of a row: ask again."""
+PASSED_MAX: Final = 8
+"""Items that were read before, for one NOT_YET. All jobs of a queue may have gone since."""
 
 
 class Sweep(Generic[K, V]):
@@ -45,11 +50,13 @@ class Sweep(Generic[K, V]):
         """Return the next item, as a row of what it was when the sweep began; None at the end."""
         if self._saved:
             return self._saved.pop()
-        for key in self._keys:
+        for passed, key in enumerate(self._keys, 1):
             item = self._left[key]
             if item is not None:
                 self._left[key] = None
                 return self._row_of(key, item)
+            if passed == PASSED_MAX:
+                return NOT_YET
         return None
 
 
@@ -70,6 +77,11 @@ class TreeSweep:
         self._to_walk = [ROOT]
         self._saved: list[Row] = []
 
+    @property
+    def is_outrun(self) -> bool:
+        """Whether it keeps what nodes were, beside what they are."""
+        return bool(self._saved)
+
     def made(self, node: Znode) -> None:
         """Must be called of a node that was not there when the sweep began."""
         node.swept = self.number
@@ -83,11 +95,15 @@ class TreeSweep:
         """Return the next node, as a row of what it was when the sweep began; None at the end."""
         if self._saved:
             return self._saved.pop()
+        passed = 0
         while self._to_walk:
             path = self._to_walk.pop()
             node = self._nodes.get(path)
             if node is not None and node.swept != self.number:
                 return self._read(path, node)
+            passed += 1
+            if passed == PASSED_MAX:
+                return NOT_YET
         return None
 
     def _read(self, path: str, node: Znode) -> Row:

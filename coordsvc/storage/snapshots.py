@@ -21,6 +21,7 @@ _NAME: Final = re.compile(r"(\d{20})-(\d{20})\.snap")
 _TMP: Final = ".tmp"
 _SYNC_EVERY_BYTES: Final = 512 * limits.KIB
 """The log's syncs wait behind each of these: 5 to 9 ms when three synced 2 MiB to one disk."""
+_SYNC_EVERY_BYTES_MAX: Final = 4 * limits.MIB
 READ_BYTES: Final = 64 * limits.KIB
 """Of a whole file at a time. Larger pieces are fresh pages of the system, each with its fault."""
 UNCACHE_BYTES: Final = limits.SNAPSHOT_CHUNK_BYTES
@@ -49,13 +50,16 @@ class SnapshotWriter:
         self._head = head
         self._draft.write(self._encoder.header(head))
 
-    def write(self, chunk: bytes) -> None:
-        """Add bytes, not none, as one chunk; as several if they are many.
+    def write(self, chunk: bytes, logged_bytes: int = 0) -> None:
+        """Add bytes as one chunk; as several if they are many.
 
-        A client decides how long one row of a state is, so the length has no bound here.
+        A client decides how long one row of a state is, so the length has no bound here. Where the
+        log has taken many `logged_bytes` since the last call, as many are synced at once: each sync
+        waits behind one of the log's.
         """
+        every = min(max(logged_bytes, _SYNC_EVERY_BYTES), _SYNC_EVERY_BYTES_MAX)
         for at in range(0, len(chunk), _SYNC_EVERY_BYTES):
-            self._draft.write(self._encoder.chunk(chunk[at : at + _SYNC_EVERY_BYTES]))
+            self._draft.write(self._encoder.chunk(chunk[at : at + _SYNC_EVERY_BYTES]), every)
 
     def commit(self) -> SnapshotFile:
         """Finish, make durable, and make it the latest; then drop what is beyond the kept ones."""
@@ -325,10 +329,10 @@ class _Draft:
         self._synced = 0
         self.size = 0
 
-    def write(self, data: bytes) -> None:
+    def write(self, data: bytes, sync_every_bytes: int = _SYNC_EVERY_BYTES) -> None:
         self._file.write_at(self.size, data)
         self.size += len(data)
-        if self.size - self._synced >= _SYNC_EVERY_BYTES:
+        if self.size - self._synced >= sync_every_bytes:
             self._file.sync()
             self._file.uncache()
             self._synced = self.size

@@ -348,7 +348,7 @@ class SimServer:
             if chunk is not None:
                 writer.write(chunk)
             else:
-                writer.commit()
+                size = writer.commit().size
         except DiskFull:
             self._no_room(job)
             return
@@ -358,7 +358,7 @@ class SimServer:
         self.log.info("snapshot taken", index=job.meta.index)
         self.observer.snapshots_taken += 1
         self.vault.keep_sending(self.replica.snapshots.sent_to())
-        self.replica.snapshot_taken(job.meta)
+        self.replica.snapshot_taken(job.meta, size)
         self.schedule()
 
     def _no_room(self, job: TakeSnapshot) -> None:

@@ -9,6 +9,8 @@ from coordsvc.base import limits
 from coordsvc.base.ids import Index, Millis
 
 ENTRIES_PER_NODE: Final = 2
+BYTES_PER_NODE: Final = 2 * limits.KIB
+"""To put so much of large values into a snapshot costs about as much as a small node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,7 +19,8 @@ class CompactionSettings:
 
     To take one costs as much as the tree is large. So that this stays a small share of what a
     write costs, the log may grow longer beside a large tree: to `entries_per_node` times as many
-    entries as there are nodes, and to more bytes in the same measure.
+    entries as there are nodes, and to more bytes in the same measure. A tree of large values
+    counts by its bytes (thesis 5.1.3).
 
     In quiet it is due earlier, so that the next start has little to apply: after
     `quiet_entries`, and no fewer than a `1 / QUIET_SHARE` of the nodes it would hold.
@@ -43,7 +46,7 @@ class Compaction:
     __slots__ = (
         "_bytes", "_bytes_before", "_bytes_past_mark", "_is_quiet", "_look_at", "_mark",
         "_mark_before", "_not_before", "_seen", "_settings", "asked", "failures", "full_at", "last",
-        "lost", "overtaken", "running",
+        "last_bytes", "lost", "overtaken", "running",
     )  # fmt: skip
 
     def __init__(self, settings: CompactionSettings, last: Index) -> None:
@@ -64,6 +67,8 @@ class Compaction:
         self._is_quiet = False
         self.last = last
         """Index of the latest snapshot."""
+        self.last_bytes = 0
+        """Of the latest one that this process has taken."""
         self.full_at = last + settings.entries
         """Where another is due at the earliest, if its bytes or quiet do not make it due before."""
         self.lost = False
@@ -79,6 +84,11 @@ class Compaction:
         """How many entries stay behind, for followers a little late."""
         return self._settings.entries_kept
 
+    @property
+    def logged_bytes(self) -> int:
+        """How many were appended to the log since the latest snapshot began."""
+        return self._bytes
+
     def ask(self) -> None:
         """Have a snapshot started, if there is anything that the latest one does not hold.
 
@@ -89,6 +99,10 @@ class Compaction:
     def logged(self, size: int) -> None:
         """Take note of bytes appended to the log."""
         self._bytes += size
+
+    def weight_of(self, nodes: int) -> int:
+        """Return for how many small nodes a tree of so many counts."""
+        return max(nodes, self.last_bytes // BYTES_PER_NODE)
 
     def is_due(self, applied: Index, now: Millis, nodes: int) -> bool:
         """Tell whether a snapshot of the state at `applied`, with so many nodes, should start."""

@@ -296,7 +296,7 @@ SNAPSHOT_EVERY_BYTES: Final = Option(
     "snapshot-every-bytes",
     kinds.number(limits.MIB, 10**12),
     str(limits.SNAPSHOT_EVERY_BYTES),
-    "Take a snapshot after so many bytes of log.",
+    "Take a snapshot after so many bytes of log (more beside a large tree).",
 )
 LOG_ENTRIES_KEPT: Final = Option(
     "log-entries-kept",

@@ -212,8 +212,7 @@ class Member:
         writer = self.vault.begin(job.meta)
         while (chunk := job.capture.next_chunk()) is not None:
             writer.write(chunk)
-        writer.commit()
-        self.replica.snapshot_taken(job.meta)
+        self.replica.snapshot_taken(job.meta, writer.commit().size)
 
     def store_chunks(self):
         while self.chunks:

@@ -9,6 +9,7 @@ from coordsvc.base.vocabulary import codes, ops
 from coordsvc.replica import messages
 from coordsvc.replica.effects import Effects
 from coordsvc.replica.health.health import MEND_MS
+from coordsvc.replica.snapshots.compaction import BYTES_PER_NODE
 from coordsvc.replica.snapshots.transfer import PATIENCE_MS
 from tests.unit.replica.conftest import FakeClient
 
@@ -77,6 +78,17 @@ def test_the_bytes_of_a_log_count_through_restarts(make_cluster):
         cluster.start("a")
         cluster.advance(3_000)
     assert cluster["a"].snapshots.compaction.last > 0
+
+
+def test_beside_a_few_large_values_snapshots_are_rarer(make_cluster):
+    cluster = make_cluster("a", entries=30, per_node=2)
+    writer, taken_at = cluster.client("a"), set()
+    writer.put("/large", bytes(40 * BYTES_PER_NODE))
+    for _ in range(100):
+        writer.put("/small", b"")
+        cluster.settle()
+        taken_at.add(cluster["a"].snapshots.compaction.last)
+    assert taken_at == {0, 30}
 
 
 def test_where_room_is_short_a_large_tree_is_no_reason_to_keep_a_long_log(make_cluster):

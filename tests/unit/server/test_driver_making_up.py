@@ -99,7 +99,7 @@ async def test_a_snapshot_that_clients_hold_up_goes_on_in_longer_slices(
         rounds.now += 1
         return next(chunks, None)
 
-    def write(data):
+    def write(data, _logged_bytes):
         rounds.now += 100  # a slow disk is no reason
         written.append(len(data))
 
@@ -111,6 +111,33 @@ async def test_a_snapshot_that_clients_hold_up_goes_on_in_longer_slices(
     stand.driver._vault.begin = Mock(return_value=writer)
     await stand.driver._take_snapshot(TakeSnapshot(test_driver.META, Mock(next_chunk=next_chunk)))
     assert written == slices
+
+
+@pytest.mark.parametrize(
+    ("is_outrun", "logged_bytes", "slices"),
+    [(True, 15, [1, 3, 3, 2]), (True, 900, [1, 5, 3]), (True, 0, [1] * 9), (False, 900, [1] * 9)],
+)
+async def test_a_snapshot_that_is_outrun_gains_on_the_log_in_bounded_slices(
+    rounds, stand, monkeypatch, is_outrun, logged_bytes, slices
+):
+    chunks, written = itertools.repeat(bytes(10), 9), []
+
+    def next_chunk():
+        rounds.now += 1
+        return next(chunks, None)
+
+    async def pause(_seconds):
+        stand.replica.snapshots.compaction.logged(logged_bytes)
+
+    monkeypatch.setattr(asyncio, "sleep", pause)
+    writer = Mock(write=lambda data, logged: written.append((len(data) // 10, logged)))
+    await stand.driver._write_slices(Mock(next_chunk=next_chunk, is_outrun=is_outrun), writer)
+    assert written == [(1, 0), *((count, logged_bytes) for count in slices[1:])]
+
+
+def test_an_empty_chunk_is_not_the_end_of_a_snapshot():
+    capture = Mock(**{"next_chunk.side_effect": [b"", None]})
+    assert [driver.next_slice(capture, driver.monotonic_ms() + 999, 0) for _ in "ab"] == [b"", None]
 
 
 @pytest.mark.parametrize(("held_up_ms", "chunks"), [(1, 1), (2, 2), (900, 4)])

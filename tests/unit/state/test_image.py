@@ -9,8 +9,9 @@ from hypothesis import strategies as st
 from coordsvc.base import limits
 from coordsvc.base.errors import CorruptData
 from coordsvc.base.vocabulary import codes, ops
-from coordsvc.state import versions
+from coordsvc.state import image, versions
 from coordsvc.state.machine import StateMachine
+from coordsvc.state.sweep import PASSED_MAX
 
 
 def furnish(cell):
@@ -220,6 +221,21 @@ def test_a_subtree_that_is_deleted_during_a_capture_is_not_copied(cell):
         tracemalloc.stop()
     assert peak < 1_000_000, "not even one of the values"
     assert len(StateMachine.restore(iter(capture.next_chunk, None)).tree) == 22
+
+
+def test_a_queue_that_is_taken_during_a_capture_is_passed_over_in_many_chunks(cell, monkeypatch):
+    monkeypatch.setattr(image, "ROWS_PER_CHUNK_MAX", 2)
+    session = cell.open()
+    for number in range(10 * PASSED_MAX):
+        cell.put(session, f"/queue/{number}", b"job", parents=True)
+    before, capture = image.fingerprint(cell.image()), cell.machine.capture()
+    assert not capture.is_outrun
+    cell.delete(session, "/queue", recursive=True)
+    assert capture.is_outrun
+    chunks = list(iter(capture.next_chunk, None))
+    assert not capture.is_outrun
+    assert chunks.count(b"") >= 4
+    assert image.fingerprint(chunks) == before
 
 
 @pytest.mark.parametrize("raised", ["before", "after", "never"])

@@ -1,7 +1,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coordsvc.state.sweep import Sweep
+from coordsvc.state.sweep import NOT_YET, PASSED_MAX, Sweep
 from coordsvc.state.tree import Tree
 from coordsvc.state.turn import Turn
 
@@ -74,3 +74,11 @@ def test_a_sweep_of_the_tree_shows_it_as_it_was_when_it_began(before, steps):
             taken.append(item)
         tree.sweep = None
         assert sorted(item for item in taken if item) == wanted
+
+
+def test_what_was_read_before_is_passed_over_a_few_at_a_time():
+    table = {key: [0] for key in range(3 * PASSED_MAX)}
+    sweep = Sweep(table, encode)
+    for key in table:
+        sweep.before_change(key)
+    assert list(iter(sweep.take, None))[len(table) :] == [NOT_YET] * 3

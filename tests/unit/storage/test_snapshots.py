@@ -111,6 +111,15 @@ def test_a_long_snapshot_is_synced_on_the_way_so_that_the_log_never_waits_long()
     assert len(files.uncached) == 4
 
 
+@pytest.mark.parametrize(("logged_mib", "syncs"), [(0, 16), (2, 4), (100, 2)])
+def test_beside_a_log_that_takes_much_more_is_synced_at_once(logged_mib, syncs):
+    files = disk()
+    writer = SnapshotStore.open(files).begin(10, 1, b"")
+    before = files.syncs
+    writer.write(bytes(8 * limits.MIB), logged_mib * limits.MIB)
+    assert files.syncs == before + syncs
+
+
 @pytest.mark.parametrize("how", ["loaded", "sent"])
 def test_what_is_read_leaves_the_cache_but_not_what_lies_ahead(tmp_path, monkeypatch, how):
     store = SnapshotStore.open(OsFiles(tmp_path))
