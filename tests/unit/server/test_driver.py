@@ -7,6 +7,7 @@ import socket
 import time
 import weakref
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import uvloop
@@ -316,6 +317,7 @@ async def test_what_breaks_off_outside_of_a_turn_stops_the_node_too(stand, what,
 async def test_a_snapshot_is_taken_and_told(stand):
     machine = StateMachine()
     machine.skip(1, 0)
+    taken = stand.replica.snapshot_taken = Mock(wraps=stand.replica.snapshot_taken)
     stand.do(effects_of(take_snapshot=TakeSnapshot(META, machine.capture())))
     await stand.until(lambda: stand.replica.told == ["snapshot_taken"])
     assert stand.driver.counters.snapshots_taken == 1
@@ -325,6 +327,7 @@ async def test_a_snapshot_is_taken_and_told(stand):
     stand.replica.snapshots.compaction.taken(1)
     file, reader = await stand.driver.backup(1)
     assert file.index == 1
+    taken.assert_called_once_with(META, file.size)
     reader.close()
     stand.snapshot_files.flip_bit(file.name, file.size - 1)
     stand.do(effects_of(read_snapshot=[ReadSnapshot("b", 0, 0)]))
