@@ -19,8 +19,8 @@ class CompactionSettings:
 
     To take one costs as much as the tree is large. So that this stays a small share of what a
     write costs, the log may grow longer beside a large tree: to `entries_per_node` times as many
-    entries as there are nodes, and to more bytes in the same measure. A tree of large values
-    counts by its bytes (thesis 5.1.3).
+    entries as there are nodes, and to more bytes in the same measure. Large values allow more
+    entries too, but no more bytes: a start holds all of those in memory.
 
     In quiet it is due earlier, so that the next start has little to apply: after
     `quiet_entries`, and no fewer than a `1 / QUIET_SHARE` of the nodes it would hold.
@@ -100,10 +100,6 @@ class Compaction:
         """Take note of bytes appended to the log."""
         self._bytes += size
 
-    def weight_of(self, nodes: int) -> int:
-        """Return for how many small nodes a tree of so many counts."""
-        return max(nodes, self.last_bytes // BYTES_PER_NODE)
-
     def is_due(self, applied: Index, now: Millis, nodes: int) -> bool:
         """Tell whether a snapshot of the state at `applied`, with so many nodes, should start."""
         if now >= self._look_at:
@@ -127,7 +123,11 @@ class Compaction:
     def _is_full(self, new: Index, nodes: int) -> bool:
         settings = self._settings
         entries = max(settings.entries, nodes * settings.entries_per_node)
-        return new >= entries or self._bytes * settings.entries >= settings.bytes * entries
+        by_bytes = self.last_bytes // BYTES_PER_NODE * settings.entries_per_node
+        return (
+            new >= max(entries, by_bytes)
+            or self._bytes * settings.entries >= settings.bytes * entries
+        )
 
     def started(self) -> None:
         """A snapshot is being written."""

@@ -82,8 +82,8 @@ class SnapshotTraffic:
             if (nodes < self._nodes_held or self._keeps_more) and now >= self._relief_at:
                 self._relief_at = now + RELIEF_MS
                 self.compaction.ask()  # what was deleted, or kept, takes room until then
-        weight = 0 if short_of_room else self.compaction.weight_of(nodes)  # the log grows with it
-        if not self.compaction.is_due(applied, now, weight):
+            nodes = 0  # the log does not grow with the tree
+        if not self.compaction.is_due(applied, now, nodes):
             return False
         self.take(machine, effects)
         return True

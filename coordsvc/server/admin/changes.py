@@ -10,7 +10,7 @@ from aiohttp import web
 from coordsvc.base import limits, paths
 from coordsvc.base.vocabulary import messages, ops
 from coordsvc.server.admin.asking import consistency_of, limit_of, number_of
-from coordsvc.server.admin.portions import in_portions
+from coordsvc.server.admin.portions import Portions
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
 from coordsvc.state.events import Event
@@ -25,7 +25,8 @@ WORDS: Final[Mapping[int, str]] = {
 class Changes:
     """The page about changes: the history that watches resume from, read backwards."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, portions: Portions) -> None:
+        self._portions = portions
         self._local = local
 
     def routes(self) -> list[web.RouteDef]:
@@ -52,7 +53,7 @@ class Changes:
             room -= len(event.path.encode())
             shown.append(event)
         view = {"changes": (_view(event) for event in shown), "complete_after": complete_after}
-        return await in_portions(view, machine.revision)
+        return await self._portions.answer(view, machine.revision)
 
 
 def _view(event: Event) -> Json:

@@ -6,14 +6,15 @@ from aiohttp import web
 
 from coordsvc.protocols.zookeeper.operators.commands import CHANGING, COMMANDS, OTHER_NAMES, answer
 from coordsvc.server.admin.access import Access, changing
-from coordsvc.server.admin.portions import in_portions
+from coordsvc.server.admin.portions import Portions
 from coordsvc.server.overview import Overview
 
 
 class Commands:
     """Pages below /commands."""
 
-    def __init__(self, overview: Overview, access: Access) -> None:
+    def __init__(self, overview: Overview, access: Access, portions: Portions) -> None:
+        self._portions = portions
         self._overview = overview
         self._guarded = changing(access, self._answer)
 
@@ -38,4 +39,4 @@ class Commands:
         return await self._answer(request)
 
     async def _answer(self, request: web.Request) -> web.StreamResponse:
-        return await in_portions(answer(request.match_info["name"], self._overview))
+        return await self._portions.answer(answer(request.match_info["name"], self._overview))

@@ -22,7 +22,7 @@ from coordsvc.server.admin.asking import (
     path_of,
     text_in,
 )
-from coordsvc.server.admin.portions import in_portions, listed
+from coordsvc.server.admin.portions import Portions, listed
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
@@ -36,7 +36,8 @@ LISTED_MAX: Final = 1_000
 class Locks:
     """Pages about locks."""
 
-    def __init__(self, local: Local, access: Access, log: Logger) -> None:
+    def __init__(self, local: Local, access: Access, log: Logger, portions: Portions) -> None:
+        self._portions = portions
         self._local = local
         self._access = access
         self._log = log
@@ -72,7 +73,7 @@ class Locks:
             room -= len(claims)
             room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
             shown.append(views.lock(machine, path, LISTED_MAX))
-        return await in_portions({"locks": listed(shown), "next": more}, machine.revision)
+        return await self._portions.answer({"locks": listed(shown), "next": more}, machine.revision)
 
     async def lock(self, request: web.Request) -> web.Response:
         """Show one lock; a node that nobody locked has one without holders and waiters."""
@@ -80,7 +81,7 @@ class Locks:
         machine = (await self._local.caught_up(*consistency_of(request))).machine
         if path not in machine.tree.nodes:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
-        return await in_portions(views.lock(machine, path), machine.revision)
+        return await self._portions.answer(views.lock(machine, path), machine.revision)
 
     async def break_(self, request: web.Request) -> web.Response:
         """Take a lock from all its holders; the next in the queue gets it.

@@ -25,20 +25,36 @@ TOGETHER: Final = 32
 REVISION: Final = "X-Coordsvc-Revision"
 
 
-async def in_portions(view: Json, revision: Index | None = None) -> web.Response:
-    """Return the answer of a view, which shows the state at `revision` if it shows any.
+class Portions:
+    """Of all HTTP ports of a node. Long answers are made one after the other, to bound memory."""
 
-    A generator stands for a list: as a value of `view`, or of an object in such a list.
-    """
-    pieces: list[str] = []
+    def __init__(self) -> None:
+        self._long = asyncio.Lock()
+
+    async def answer(self, view: Json, revision: Index | None = None) -> web.Response:
+        """Return the answer of a view, which shows the state at `revision` if it shows any.
+
+        A generator stands for a list: as a value of `view`, or of an object in such a list.
+        """
+        made: list[str] = []
+        rest = _pieces_of(view)
+        if _has_more_after_a_portion(made, rest):
+            async with self._long:
+                has_more = True
+                while has_more:
+                    await asyncio.sleep(0)
+                    has_more = _has_more_after_a_portion(made, rest)
+        headers = {} if revision is None else {REVISION: str(revision)}
+        return web.json_response(text="".join(made), headers=headers)
+
+
+def _has_more_after_a_portion(made: list[str], rest: Iterator[str]) -> bool:
     until = perf_counter() + TURN_S
-    for piece in _pieces_of(view):
-        pieces.append(piece)
+    for piece in rest:
+        made.append(piece)
         if perf_counter() > until:
-            await asyncio.sleep(0)
-            until = perf_counter() + TURN_S
-    headers = {} if revision is None else {REVISION: str(revision)}
-    return web.json_response(text="".join(pieces), headers=headers)
+            return True
+    return False
 
 
 def listed(views: list[Json]) -> Iterator[Json]:

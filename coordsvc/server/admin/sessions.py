@@ -23,7 +23,7 @@ from coordsvc.server.admin.asking import (
     page_of,
     text_in,
 )
-from coordsvc.server.admin.portions import in_portions, listed
+from coordsvc.server.admin.portions import Portions, listed
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.local import Local
@@ -35,7 +35,8 @@ LISTED_MAX: Final = 1_000
 class Sessions:
     """Pages about sessions."""
 
-    def __init__(self, local: Local, access: Access, log: Logger) -> None:
+    def __init__(self, local: Local, access: Access, log: Logger, portions: Portions) -> None:
+        self._portions = portions
         self._local = local
         self._access = access
         self._log = log
@@ -56,7 +57,7 @@ class Sessions:
         by_id = replica.machine.sessions.by_id
         page, more = page_of((each for each in by_id if each > after), limit, among=len(by_id))
         shown = [views.session(by_id[each], _remaining(replica, each)) for each in page]
-        return await in_portions(
+        return await self._portions.answer(
             {"sessions": listed(shown), "next": None if more is None else str(more)},
             replica.applied,
         )

@@ -20,7 +20,7 @@ from coordsvc.server.admin.health import Health
 from coordsvc.server.admin.locks import Locks
 from coordsvc.server.admin.measures import Measures
 from coordsvc.server.admin.members import Members
-from coordsvc.server.admin.portions import REVISION
+from coordsvc.server.admin.portions import REVISION, Portions
 from coordsvc.server.admin.problems import answer_problems
 from coordsvc.server.admin.relay import Relay
 from coordsvc.server.admin.sessions import Sessions
@@ -49,7 +49,8 @@ class AdminSite:
         self._tls: Tls | None = None if http is None else lambda: http.current.accepts
         dials: Tls | None = None if http is None else lambda: http.current.dials
         self._relay = Relay(server.book, dials, server.links.round_trip_s)
-        self._commands = Commands(overview, access)
+        portions = Portions()
+        self._commands = Commands(overview, access, portions)
         self._health = Health(server, local)
         self._measures = Measures(server, overview)
         rooms: tuple[Room, ...] = (
@@ -58,10 +59,10 @@ class AdminSite:
             self._commands,
             Cluster(server, local, access, self._relay),
             Members(server, access),
-            Sessions(local, access, server.log),
-            Locks(local, access, server.log),
-            Tree(local),
-            Changes(local),
+            Sessions(local, access, server.log, portions),
+            Locks(local, access, server.log, portions),
+            Tree(local, portions),
+            Changes(local, portions),
             Backup(local, server.driver, access),
             Console(),
         )

@@ -11,7 +11,7 @@ from coordsvc.base import limits, paths
 from coordsvc.base.vocabulary import codes
 from coordsvc.server.admin import views
 from coordsvc.server.admin.asking import consistency_of, first_of, limit_of, number, path_of, switch
-from coordsvc.server.admin.portions import in_portions
+from coordsvc.server.admin.portions import Portions
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
@@ -23,7 +23,8 @@ from coordsvc.state.znode import Znode
 class Tree:
     """Pages about nodes."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, portions: Portions) -> None:
+        self._portions = portions
         self._local = local
 
     def routes(self) -> list[web.RouteDef]:
@@ -45,7 +46,7 @@ class Tree:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
         page = Page(machine, limit, with_data=with_data)
         noted = page.note(path, node, depth if wants_children else 0, request.query.get("after"))
-        return await in_portions(_view(noted, with_data=with_data), machine.revision)
+        return await self._portions.answer(_view(noted, with_data=with_data), machine.revision)
 
     async def node(self, request: web.Request) -> web.Response:
         """Answer the data of a node as it is; its numbers are in the headers."""

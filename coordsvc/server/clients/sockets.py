@@ -60,7 +60,7 @@ class ClientPort:
         self.zookeeper = zookeeper
         self._crowds = hall.crowd, zookeeper.crowd, zookeeper.backlogs
         self.driver = driver
-        self.words = Words(zookeeper.surveys, driver.counters)
+        self.words = Words(driver.counters)
         self.connections: dict[Talk, ClientSocket] = {}
         """By conversation."""
         self.sockets: dict[ClientSocket, None] = {}
@@ -338,8 +338,6 @@ class ClientSocket(asyncio.Protocol):
             return None
         if language == WORD and port.words.take(first[:WORD_BYTES].decode(), transport):
             self._first = first[:WORD_BYTES]  # whatever comes behind it is dropped
-            if port.owes:
-                self._driver.schedule()
             return None
         shown = self._shown_by_certificate(transport)
         if language == ZOOKEEPER:

@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Final
 
 from coordsvc.server.counters import Counters
 
-LINES_PER_STEP: Final = 100
-NODES_PER_LINE: Final = 40
-"""A line about a connection takes as long as a survey's look at so many nodes."""
+LINES_PER_ROUND: Final = 200
+"""About connections: some two milliseconds."""
+OWED_MAX: Final = 8
+"""Long answers at a time. Who has hung up is not told from who waits, and keeps its place too."""
+TOO_MANY: Final = "Too many long answers are being made; ask again.\n"
 
 
 class Words:
-    """Those of one port. An answer with a line for each connection is made among the surveys."""
+    """Those of one port. Long answers are made one after the other, a portion in each round."""
 
-    def __init__(self, surveys: deque[Iterator[int]], counters: Counters) -> None:
+    def __init__(self, counters: Counters) -> None:
         self.answer: Callable[[str], str | Iterator[str] | None] = lambda _word: None
         """Return what a word is answered, at once or line by line; None: it is no such word."""
-        self.owed: set[asyncio.Transport] = set()
-        """Who waits for lines."""
-        self._surveys = surveys
+        self.owed: dict[asyncio.Transport, tuple[list[str], Iterator[str]]] = {}
+        """Who waits, the lines that are made, and the rest."""
         self._counters = counters
 
     def take(self, word: str, transport: asyncio.Transport) -> bool:
@@ -31,21 +31,40 @@ class Words:
         if transport.is_closing() or transport in self.owed:
             return True
         answer = self.answer(word)
+        if answer is None:
+            return False
+        made: list[str] = []
         if isinstance(answer, str):
             self._send(answer, transport)
-        elif answer is not None:
-            self.owed.add(transport)
-            self._surveys.append(self._gather(answer, transport))
-        return answer is not None
+        elif len(self.owed) >= OWED_MAX:
+            self._send(TOO_MANY, transport)
+        elif not self._go_on_with(transport, made, answer):
+            if not self.owed:
+                asyncio.get_running_loop().call_soon(self._go_on)
+            self.owed[transport] = made, answer
+        return True
 
-    def _gather(self, lines: Iterator[str], transport: asyncio.Transport) -> Iterator[int]:
-        text: list[str] = []
-        while not transport.is_closing() and (step := list(islice(lines, LINES_PER_STEP))):
-            text.append("".join(step))
-            yield len(step) * NODES_PER_LINE
-        self.owed.remove(transport)
-        if not transport.is_closing():
-            self._send("".join(text), transport)
+    def _go_on(self) -> None:
+        transport = next(iter(self.owed))
+        is_over = True
+        try:
+            is_over = transport.is_closing() or self._go_on_with(transport, *self.owed[transport])
+        finally:  # the others are answered whatever becomes of this one
+            if is_over:
+                del self.owed[transport]
+            if self.owed:
+                asyncio.get_running_loop().call_soon(self._go_on)
+
+    def _go_on_with(
+        self, transport: asyncio.Transport, made: list[str], rest: Iterator[str]
+    ) -> bool:
+        """Make a portion; if it was the last, send all and return True."""
+        lines = list(islice(rest, LINES_PER_ROUND))
+        made.append("".join(lines))
+        if len(lines) == LINES_PER_ROUND:
+            return False
+        self._send("".join(made), transport)
+        return True
 
     def _send(self, text: str, transport: asyncio.Transport) -> None:
         data = text.encode()

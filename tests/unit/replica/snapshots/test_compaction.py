@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.replica.snapshots.compaction import (
+    BYTES_PER_NODE,
     ENTRIES_PER_NODE,
     QUIET_SHARE,
     Compaction,
@@ -37,6 +38,13 @@ def test_beside_a_large_tree_the_log_may_grow_longer(compaction):
     assert not compaction.is_due(501, 0, nodes)
     compaction.logged(1)
     assert compaction.is_due(501, 0, nodes)
+
+
+def test_beside_large_values_the_log_may_have_more_entries_but_no_more_bytes(compaction):
+    compaction.last_bytes = 300 // ENTRIES_PER_NODE * BYTES_PER_NODE
+    assert [compaction.is_due(applied, 0, 1) for applied in (799, 800)] == [False, True]
+    compaction.logged(1_000)
+    assert compaction.is_due(501, 0, 1)
 
 
 def test_one_is_written_at_a_time(compaction):

@@ -8,7 +8,7 @@ from coordsvc.base import limits
 from coordsvc.raft.messages import Membership, SnapshotMeta
 from coordsvc.replica.effects import Effects, ReadSnapshot, StoreChunk
 from coordsvc.replica.messages import SnapshotAck, SnapshotChunk
-from coordsvc.replica.snapshots.compaction import BYTES_PER_NODE, Compaction, CompactionSettings
+from coordsvc.replica.snapshots.compaction import Compaction, CompactionSettings
 from coordsvc.replica.snapshots.traffic import RELIEF_MS, TRIM_EVERY, SnapshotTraffic
 from coordsvc.replica.snapshots.transfer import PATIENCE_MS
 
@@ -261,14 +261,6 @@ def test_entries_that_all_have_leave_the_memory(traffic, raft):
 def shorten(traffic, revision, effects, now=0, nodes=0, short_of_room=False):
     machine = SimpleNamespace(revision=revision, tree=range(nodes), capture=list)
     return traffic.shorten(machine, now, short_of_room, effects)
-
-
-@pytest.mark.parametrize(("short_of_room", "due_at"), [(False, 300), (True, 100)])
-def test_beside_large_values_the_log_may_grow_longer(raft, effects, short_of_room, due_at):
-    traffic = SnapshotTraffic(raft, Compaction(CompactionSettings(100, 1_000, 20), 0))
-    traffic.compaction.last_bytes = 150 * BYTES_PER_NODE
-    due = [shorten(traffic, at, effects, 0, 1, short_of_room) for at in (due_at - 1, due_at)]
-    assert due == [False, True]
 
 
 def test_under_load_it_is_looked_at_again_a_few_entries_later(raft, effects):

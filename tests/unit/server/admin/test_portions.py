@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import portions
-from coordsvc.server.admin.portions import REVISION, in_portions, listed
+from coordsvc.server.admin.portions import REVISION, Portions, listed
 
 NAMES = st.text(max_size=3)
 OBJECTS = st.recursive(
@@ -38,13 +38,28 @@ def test_generators_are_written_as_lists_are(view):
 async def test_others_have_their_turn_when_the_time_is_used(monkeypatch, turn_s, most):
     monkeypatch.setattr(portions, "TURN_S", turn_s)
     made, in_turns = [], []
-    answering = asyncio.create_task(in_portions({"all": (made.append(n) for n in range(100))}))
+    view = {"all": (made.append(n) for n in range(100))}
+    answering = asyncio.create_task(Portions().answer(view))
     while not answering.done():
         await asyncio.sleep(0)
         in_turns.append(len(made))
         made.clear()
     assert (max(in_turns), sum(in_turns)) == (most, 100)
     assert REVISION not in answering.result().headers
+
+
+async def test_long_answers_are_made_one_after_the_other_and_short_ones_between(monkeypatch):
+    made = []
+    monkeypatch.setattr(portions, "perf_counter", lambda: len(made) * portions.TURN_S / 20)
+
+    async def ask(name, count):
+        await shared.answer({"all": (made.append(name) for _ in range(count))})
+        return name
+
+    shared = Portions()
+    asking = [asyncio.create_task(ask(*each)) for each in (("a", 200), ("b", 200), ("c", 5))]
+    assert [await each for each in asyncio.as_completed(asking)] == ["c", "a", "b"]
+    assert made[-(200 - portions.TOGETHER) :] == ["b"] * (200 - portions.TOGETHER)
 
 
 @pytest.mark.parametrize(

@@ -142,14 +142,12 @@ async def test_a_word_is_answered_once_whatever_comes_behind_it(port):
     writer.close()
 
 
-async def test_a_word_of_many_lines_wants_a_turn_and_what_comes_behind_it_is_not_kept(port):
-    port.words.answer, port.driver.schedule = lambda _word: iter("lines"), Mock()
+async def test_what_comes_behind_a_word_is_not_kept(port):
+    port.words.answer = lambda _word: "text"
     socket = connected(port)
     for data in (b"stat\n", b"more"):
         socket.data_received(data)
-    assert (port.driver.schedule.called, socket._first) == (True, b"stat")
-    port.flush()
-    assert sent_to(socket) == b"lines"
+    assert socket._first == b"stat"
 
 
 @pytest.mark.parametrize(("greeting", "heard"), [(b"X", 1), (bytes(5), 9)])
