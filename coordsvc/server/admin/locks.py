@@ -22,7 +22,7 @@ from coordsvc.server.admin.asking import (
     path_of,
     text_in,
 )
-from coordsvc.server.admin.portions import Portions, listed
+from coordsvc.server.admin.portions import Portions
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.admin.views import Json
 from coordsvc.server.local import Local
@@ -73,7 +73,7 @@ class Locks:
             room -= len(claims)
             room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
             shown.append(views.lock(machine, path, LISTED_MAX))
-        return await self._portions.answer({"locks": listed(shown), "next": more}, machine.revision)
+        return await self._portions.answer({"locks": iter(shown), "next": more}, machine.revision)
 
     async def lock(self, request: web.Request) -> web.Response:
         """Show one lock; a node that nobody locked has one without holders and waiters."""

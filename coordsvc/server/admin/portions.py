@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterator
 from itertools import islice
 from time import perf_counter
-from types import GeneratorType
+from types import NoneType
 from typing import Final, TypeGuard
 
 from aiohttp import web
@@ -23,6 +23,8 @@ TURN_S: Final = 0.001
 TOGETHER: Final = 32
 """So many items are encoded in one call; one by one they take twice as long."""
 REVISION: Final = "X-Coordsvc-Revision"
+_PLAIN: Final = frozenset({NoneType, bool, int, float, str, list, tuple, dict})
+"""Iterators are of many types: each compiled generator has its own."""
 
 
 class Portions:
@@ -34,7 +36,7 @@ class Portions:
     async def answer(self, view: Json, revision: Index | None = None) -> web.Response:
         """Return the answer of a view, which shows the state at `revision` if it shows any.
 
-        A generator stands for a list: as a value of `view`, or of an object in such a list.
+        An iterator stands for a list: as a value of `view`, or of an object in such a list.
         """
         made: list[str] = []
         rest = _pieces_of(view)
@@ -57,17 +59,12 @@ def _has_more_after_a_portion(made: list[str], rest: Iterator[str]) -> bool:
     return False
 
 
-def listed(views: list[Json]) -> Iterator[Json]:
-    """Return views that are made already as a list that is written out in portions."""
-    yield from views
-
-
 def _pieces_of(value: object) -> Iterator[str]:
-    if isinstance(value, GeneratorType):
+    if isinstance(value, Iterator):
         yield "["
         yield from _items_of(value)
         yield "]"
-    elif _has_generators(value):
+    elif _has_iterators(value):
         for place, (name, item) in enumerate(value.items()):
             yield f"{', ' if place else '{'}{json.dumps(name)}: "
             yield from _pieces_of(item)
@@ -79,7 +76,7 @@ def _pieces_of(value: object) -> Iterator[str]:
 def _items_of(items: Iterator[object]) -> Iterator[str]:
     comma = ""
     while some := list(islice(items, TOGETHER)):
-        if any(map(_has_generators, some)):
+        if any(map(_has_iterators, some)):
             for item in some:
                 yield comma
                 yield from _pieces_of(item)
@@ -89,5 +86,5 @@ def _items_of(items: Iterator[object]) -> Iterator[str]:
         comma = ", "
 
 
-def _has_generators(value: object) -> TypeGuard[Json]:
-    return isinstance(value, dict) and GeneratorType in map(type, value.values())
+def _has_iterators(value: object) -> TypeGuard[Json]:
+    return isinstance(value, dict) and not _PLAIN.issuperset(map(type, value.values()))

@@ -23,7 +23,7 @@ from coordsvc.server.admin.asking import (
     page_of,
     text_in,
 )
-from coordsvc.server.admin.portions import Portions, listed
+from coordsvc.server.admin.portions import Portions
 from coordsvc.server.admin.problems import problem_of
 from coordsvc.server.driver import monotonic_ms
 from coordsvc.server.local import Local
@@ -58,7 +58,7 @@ class Sessions:
         page, more = page_of((each for each in by_id if each > after), limit, among=len(by_id))
         shown = [views.session(by_id[each], _remaining(replica, each)) for each in page]
         return await self._portions.answer(
-            {"sessions": listed(shown), "next": None if more is None else str(more)},
+            {"sessions": iter(shown), "next": None if more is None else str(more)},
             replica.applied,
         )
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.admin import portions
-from coordsvc.server.admin.portions import REVISION, Portions, listed
+from coordsvc.server.admin.portions import REVISION, Portions
 
 NAMES = st.text(max_size=3)
 OBJECTS = st.recursive(
@@ -23,13 +23,13 @@ OBJECTS = st.recursive(
 
 def lazily(view):
     return {
-        name: listed([lazily(each) for each in value]) if isinstance(value, list) else value
+        name: iter([lazily(each) for each in value]) if isinstance(value, list) else value
         for name, value in view.items()
     }
 
 
 @given(OBJECTS)
-def test_generators_are_written_as_lists_are(view):
+def test_iterators_are_written_as_lists_are(view):
     with mock.patch.object(portions, "TOGETHER", 2):
         assert "".join(portions._pieces_of(lazily(view))) == json.dumps(view)
 
