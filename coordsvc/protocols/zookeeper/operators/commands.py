@@ -22,7 +22,7 @@ Json: TypeAlias = dict[str, object]
 def answer(name: str, facts: Facts) -> Json:
     """Return the answer to a command by its name or one of its other names.
 
-    Lists of connections are generators, to be taken in portions.
+    Lists of connections are iterators, to be taken in portions: compiled, no comprehension is lazy.
     """
     full = OTHER_NAMES.get(name, name)
     command = COMMANDS.get(full)
@@ -98,8 +98,8 @@ def _connections(facts: Facts) -> Json:
 
 def _listed(facts: Facts, view: Callable[[ConnectionFacts], Json]) -> Json:
     return {
-        "connections": (view(each) for each in facts.connections(secure=False)),
-        "secure_connections": (view(each) for each in facts.connections(secure=True)),
+        "connections": map(view, facts.connections(secure=False)),
+        "secure_connections": map(view, facts.connections(secure=True)),
     }
 
 

@@ -49,7 +49,7 @@ def _srvr(facts: Facts) -> str:
 
 
 def _stat(facts: Facts) -> Iterator[str]:
-    clients = (f"{_client(each)})\n" for each in facts.connections())
+    clients = map(_short_line, facts.connections())  # compiled, a comprehension is not lazy
     head = f"Zookeeper version: {VERSION_TEXT}\nClients:\n"
     return chain([head], clients, ["\n" + _summary(facts.server())])
 
@@ -80,7 +80,15 @@ def _client(each: ConnectionFacts) -> str:
 
 
 def _cons(facts: Facts) -> Iterator[str]:
-    return chain((f"{_client(each)},{_details(each)})\n" for each in facts.connections()), ["\n"])
+    return chain(map(_long_line, facts.connections()), ["\n"])
+
+
+def _short_line(each: ConnectionFacts) -> str:
+    return f"{_client(each)})\n"
+
+
+def _long_line(each: ConnectionFacts) -> str:
+    return f"{_client(each)},{_details(each)})\n"
 
 
 def _details(each: ConnectionFacts) -> str:

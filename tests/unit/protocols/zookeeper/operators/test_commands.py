@@ -94,3 +94,12 @@ def test_numbers_begin_anew():
     answer("crst", facts)
     answer("stat_reset", facts)
     assert facts.resets == ["connections", "server"]
+
+
+@pytest.mark.parametrize("name", ["stats", "connections"])
+def test_no_connection_is_looked_at_before_the_answer_is_taken(name):
+    facts = FakeFacts()
+    all_of_them = facts.connections()
+    facts.connections = lambda **_which: all_of_them
+    answer(name, facts)
+    assert len(list(all_of_them)) == 2

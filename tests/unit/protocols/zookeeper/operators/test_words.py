@@ -114,3 +114,12 @@ def test_without_a_leader_there_is_no_service(word):
         assert text == said(word)
     else:
         assert text == ("null" if word == "isro" else NOT_SERVING)
+
+
+@pytest.mark.parametrize("name", ["stat", "cons"])
+def test_no_connection_is_looked_at_before_the_answer_is_taken(name):
+    facts = FakeFacts()
+    all_of_them = facts.connections()
+    facts.connections = lambda **_which: all_of_them
+    answer(name, facts, ALL)
+    assert len(list(all_of_them)) == 2
