@@ -53,7 +53,7 @@ class Changes:
             room -= len(event.path.encode())
             shown.append(event)
         view = {"changes": (_view(event) for event in shown), "complete_after": complete_after}
-        return await self._portions.answer(view, machine.revision)
+        return await self._portions.answer(request, view, machine.revision)
 
 
 def _view(event: Event) -> Json:

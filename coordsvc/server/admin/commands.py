@@ -39,4 +39,6 @@ class Commands:
         return await self._answer(request)
 
     async def _answer(self, request: web.Request) -> web.StreamResponse:
-        return await self._portions.answer(answer(request.match_info["name"], self._overview))
+        return await self._portions.answer(
+            request, answer(request.match_info["name"], self._overview)
+        )

@@ -73,7 +73,9 @@ class Locks:
             room -= len(claims)
             room_bytes -= len(path.encode()) + sum(len(claim.note.encode()) for claim in claims)
             shown.append(views.lock(machine, path, LISTED_MAX))
-        return await self._portions.answer({"locks": iter(shown), "next": more}, machine.revision)
+        return await self._portions.answer(
+            request, {"locks": iter(shown), "next": more}, machine.revision
+        )
 
     async def lock(self, request: web.Request) -> web.Response:
         """Show one lock; a node that nobody locked has one without holders and waiters."""
@@ -81,7 +83,7 @@ class Locks:
         machine = (await self._local.caught_up(*consistency_of(request))).machine
         if path not in machine.tree.nodes:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
-        return await self._portions.answer(views.lock(machine, path), machine.revision)
+        return await self._portions.answer(request, views.lock(machine, path), machine.revision)
 
     async def break_(self, request: web.Request) -> web.Response:
         """Take a lock from all its holders; the next in the queue gets it.

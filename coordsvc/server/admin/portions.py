@@ -1,7 +1,7 @@
 """Long answers in JSON are written out a portion in each turn of the event loop.
 
 Ten thousand nodes or connections take a tenth of a second, for which every client would wait.
-So a page notes what it is to show, at one revision, and leaves the rest to generators.
+So a page notes what it is to show, at one revision, and leaves the rest to iterators.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterator
+from http import HTTPStatus
 from itertools import islice
 from time import perf_counter
 from types import NoneType
@@ -33,7 +34,9 @@ class Portions:
     def __init__(self) -> None:
         self._long = asyncio.Lock()
 
-    async def answer(self, view: Json, revision: Index | None = None) -> web.Response:
+    async def answer(
+        self, request: web.Request, view: Json, revision: Index | None = None
+    ) -> web.Response:
         """Return the answer of a view, which shows the state at `revision` if it shows any.
 
         An iterator stands for a list: as a value of `view`, or of an object in such a list.
@@ -45,6 +48,8 @@ class Portions:
                 has_more = True
                 while has_more:
                     await asyncio.sleep(0)
+                    if request.transport is None:  # it has hung up, and keeps a place at the door
+                        return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE)
                     has_more = _has_more_after_a_portion(made, rest)
         headers = {} if revision is None else {REVISION: str(revision)}
         return web.json_response(text="".join(made), headers=headers)

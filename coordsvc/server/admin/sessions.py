@@ -58,6 +58,7 @@ class Sessions:
         page, more = page_of((each for each in by_id if each > after), limit, among=len(by_id))
         shown = [views.session(by_id[each], _remaining(replica, each)) for each in page]
         return await self._portions.answer(
+            request,
             {"sessions": iter(shown), "next": None if more is None else str(more)},
             replica.applied,
         )

@@ -46,7 +46,9 @@ class Tree:
             raise problem_of(codes.NO_NODE, f"there is no node {path}")
         page = Page(machine, limit, with_data=with_data)
         noted = page.note(path, node, depth if wants_children else 0, request.query.get("after"))
-        return await self._portions.answer(_view(noted, with_data=with_data), machine.revision)
+        return await self._portions.answer(
+            request, _view(noted, with_data=with_data), machine.revision
+        )
 
     async def node(self, request: web.Request) -> web.Response:
         """Answer the data of a node as it is; its numbers are in the headers."""

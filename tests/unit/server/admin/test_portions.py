@@ -39,7 +39,7 @@ async def test_others_have_their_turn_when_the_time_is_used(monkeypatch, turn_s,
     monkeypatch.setattr(portions, "TURN_S", turn_s)
     made, in_turns = [], []
     view = {"all": (made.append(n) for n in range(100))}
-    answering = asyncio.create_task(Portions().answer(view))
+    answering = asyncio.create_task(Portions().answer(mock.Mock(), view))
     while not answering.done():
         await asyncio.sleep(0)
         in_turns.append(len(made))
@@ -53,13 +53,34 @@ async def test_long_answers_are_made_one_after_the_other_and_short_ones_between(
     monkeypatch.setattr(portions, "perf_counter", lambda: len(made) * portions.TURN_S / 20)
 
     async def ask(name, count):
-        await shared.answer({"all": (made.append(name) for _ in range(count))})
+        await shared.answer(mock.Mock(), {"all": (made.append(name) for _ in range(count))})
         return name
 
     shared = Portions()
     asking = [asyncio.create_task(ask(*each)) for each in (("a", 200), ("b", 200), ("c", 5))]
     assert [await each for each in asyncio.as_completed(asking)] == ["c", "a", "b"]
     assert made[-(200 - portions.TOGETHER) :] == ["b"] * (200 - portions.TOGETHER)
+
+
+async def test_no_more_is_made_for_who_has_hung_up(node, monkeypatch):
+    pieces_of, begun, is_over = portions._pieces_of, asyncio.Event(), False
+
+    def endless(_value):
+        begun.set()
+        while not is_over:
+            yield ""
+
+    monkeypatch.setattr(portions, "TURN_S", -1)
+    monkeypatch.setattr(portions, "_pieces_of", endless)
+    asking = asyncio.ensure_future(node.http.get("/v1/tree"))
+    try:
+        async with asyncio.timeout(5):
+            await begun.wait()
+            asking.cancel()
+            monkeypatch.setattr(portions, "_pieces_of", pieces_of)
+            assert (await node.get("/v1/tree"))[0] == 200
+    finally:
+        is_over = True
 
 
 @pytest.mark.parametrize(
