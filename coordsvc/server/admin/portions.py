@@ -9,7 +9,9 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterator
+from contextlib import AsyncExitStack
 from http import HTTPStatus
+from io import StringIO
 from itertools import islice
 from time import perf_counter
 from types import NoneType
@@ -17,10 +19,13 @@ from typing import Final, TypeGuard
 
 from aiohttp import web
 
+from coordsvc.base import limits
 from coordsvc.base.ids import Index
 from coordsvc.server.admin.views import Json
 
 TURN_S: Final = 0.001
+SHORT_BYTES_MAX: Final = 128 * limits.KIB
+"""Some hundred items. Not a time: a busy machine would put a monitor behind all long answers."""
 TOGETHER: Final = 32
 """So many items are encoded in one call; one by one they take twice as long."""
 REVISION: Final = "X-Coordsvc-Revision"
@@ -41,24 +46,23 @@ class Portions:
 
         An iterator stands for a list: as a value of `view`, or of an object in such a list.
         """
-        made: list[str] = []
-        rest = _pieces_of(view)
-        if _has_more_after_a_portion(made, rest):
-            async with self._long:
-                has_more = True
-                while has_more:
-                    await asyncio.sleep(0)
-                    if request.transport is None:  # it has hung up, and keeps a place at the door
-                        return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE)
-                    has_more = _has_more_after_a_portion(made, rest)
+        made, rest, is_long = StringIO(), _pieces_of(view), False
+        async with AsyncExitStack() as held:
+            while _has_more_after_a_portion(made, rest):
+                if not is_long and made.tell() > SHORT_BYTES_MAX:
+                    await held.enter_async_context(self._long)
+                    is_long = True
+                await asyncio.sleep(0)
+                if request.transport is None:  # it has hung up, and keeps a place at the door
+                    return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE)
         headers = {} if revision is None else {REVISION: str(revision)}
-        return web.json_response(text="".join(made), headers=headers)
+        return web.json_response(text=made.getvalue(), headers=headers)
 
 
-def _has_more_after_a_portion(made: list[str], rest: Iterator[str]) -> bool:
+def _has_more_after_a_portion(made: StringIO, rest: Iterator[str]) -> bool:
     until = perf_counter() + TURN_S
     for piece in rest:
-        made.append(piece)
+        made.write(piece)
         if perf_counter() > until:
             return True
     return False

@@ -52,17 +52,21 @@ async def test_long_answers_are_made_one_after_the_other_and_short_ones_between(
     made = []
     monkeypatch.setattr(portions, "perf_counter", lambda: len(made) * portions.TURN_S / 20)
 
-    async def ask(name, count):
-        await shared.answer(mock.Mock(), {"all": (made.append(name) for _ in range(count))})
+    async def ask(name, count, item):
+        items = (made.append(name) or item for _ in range(count))
+        await shared.answer(mock.Mock(), {"all": items})
         return name
 
-    shared = Portions()
-    asking = [asyncio.create_task(ask(*each)) for each in (("a", 200), ("b", 200), ("c", 5))]
-    assert [await each for each in asyncio.as_completed(asking)] == ["c", "a", "b"]
+    shared, long = Portions(), "x" * (portions.SHORT_BYTES_MAX // portions.TOGETHER)
+    asked = (("a", 200, long), ("b", 200, long), ("c", 5, ""), ("of three portions", 90, ""))
+    asking = [asyncio.create_task(ask(*each)) for each in asked]
+    answered = [await each for each in asyncio.as_completed(asking)]
+    assert answered == ["c", "of three portions", "a", "b"]
     assert made[-(200 - portions.TOGETHER) :] == ["b"] * (200 - portions.TOGETHER)
 
 
 async def test_no_more_is_made_for_who_has_hung_up(node, monkeypatch):
+    monkeypatch.setattr(portions, "SHORT_BYTES_MAX", -1)
     pieces_of, begun, is_over = portions._pieces_of, asyncio.Event(), False
 
     def endless(_value):
