@@ -68,7 +68,7 @@ class Compaction:
         self.last = last
         """Index of the latest snapshot."""
         self.last_bytes = 0
-        """Of the latest one that this process has taken."""
+        """Of the latest one that this process has taken; 0 if room has been short since."""
         self.full_at = last + settings.entries
         """Where another is due at the earliest, if its bytes or quiet do not make it due before."""
         self.lost = False

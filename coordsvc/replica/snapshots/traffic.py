@@ -82,7 +82,7 @@ class SnapshotTraffic:
             if (nodes < self._nodes_held or self._keeps_more) and now >= self._relief_at:
                 self._relief_at = now + RELIEF_MS
                 self.compaction.ask()  # what was deleted, or kept, takes room until then
-            nodes = 0  # the log does not grow with the tree
+            nodes = self.compaction.last_bytes = 0  # the log does not grow with the tree
         if not self.compaction.is_due(applied, now, nodes):
             return False
         self.take(machine, effects)

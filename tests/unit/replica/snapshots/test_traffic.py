@@ -298,6 +298,14 @@ def test_where_room_is_short_one_is_taken_when_nodes_were_deleted(raft, effects)
     assert shorten(traffic, 81, effects, later + RELIEF_MS, nodes=7, short_of_room=True)
 
 
+@pytest.mark.parametrize(("nodes", "last_bytes"), [(1_000, 0), (1, limits.MIB)])
+def test_where_room_is_short_the_log_does_not_grow_with_the_state(raft, effects, nodes, last_bytes):
+    traffic = SnapshotTraffic(raft, Compaction(CompactionSettings(100, 1_000, 20), 0))
+    traffic.compaction.last_bytes = last_bytes
+    assert not shorten(traffic, 100, effects, nodes=nodes)
+    assert shorten(traffic, 100, effects, nodes=nodes, short_of_room=True)
+
+
 def test_where_room_is_short_also_the_deletion_of_new_nodes_counts(raft, effects):
     traffic = SnapshotTraffic(raft, Compaction(CompactionSettings(10_000, 10, 20), 0))
     assert not shorten(traffic, 1, effects, nodes=1)
