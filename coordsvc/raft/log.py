@@ -52,6 +52,7 @@ class RaftLog:
         "_held_from",
         "_marked_bytes",
         "_marks",
+        "_replaced",
         "_writes",
         "base_index",
         "base_stamp_ms",
@@ -70,6 +71,8 @@ class RaftLog:
         self._entries = list(entries)
         self._held_from: Index = base_index + 1
         """The index of `_entries[0]`. Those up to the base are forgotten, and not yet freed."""
+        self._replaced: list[Entry] = []
+        """Those whose place a snapshot has taken, until they are freed."""
         self._base_bytes = self._bytes = 0
         """Bytes of data up to the base, and up to the last entry, from some fixed origin."""
         self._marks = array("q")
@@ -289,10 +292,14 @@ class RaftLog:
         if count := min(self.base_index + 1 - self._held_from, FREED_AT_ONCE_MAX):
             del self._entries[:count]
             self._held_from += count
+        elif self._replaced:
+            del self._replaced[-FREED_AT_ONCE_MAX:]
 
     def reset(self, index: Index, term: Term, stamp_ms: Millis) -> None:
         """Forget everything; a snapshot that ends at `index` takes its place."""
         self.base_index, self.base_term, self.base_stamp_ms = index, term, stamp_ms
+        self._entries += self._replaced
+        self._replaced = self._entries
         self._entries, self._marks, self._marked_bytes = [], array("q"), array("q")
         self._base_bytes = self._bytes = self._batch_first = 0
         self._held_from = index + 1

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import sys
 from unittest.mock import patch
 
 import pytest
@@ -276,6 +277,20 @@ def _agrees_with_a_new_one(log: RaftLog, entries: list[Entry]) -> None:
     for index in (0, base, (base + log.last_index) // 2, log.last_index + 1):
         for term in range(log.last_term + 1):
             assert log.latest_agreement(index, term) == new.latest_agreement(index, term)
+
+
+@patch.object(raft_log, "FREED_AT_ONCE_MAX", 2)
+def test_what_a_snapshot_replaces_is_freed_in_portions() -> None:
+    data = bytes(10)
+    unused = sys.getrefcount(data)
+    log = RaftLog(0, 0, 0, [entry(1, data) for _ in range(3)])
+    log.reset(10, 2, 0)
+    log.append([entry(2, data), entry(2, data)])
+    log.reset(20, 3, 7)
+    assert (log.last_index, log.last_term, log.last_stamp_ms) == (20, 3, 7)
+    for held in (5, 3, 1, 0, 0):
+        assert sys.getrefcount(data) - unused == held
+        log.free_some()
 
 
 @patch.object(raft_log, "FREED_AT_ONCE_MAX", 1)
