@@ -130,7 +130,7 @@ class Driver:
         self.heard = 0
         """How often clients have sent something that wants a turn, since the last one."""
         self._gathering_turns = 0
-        self._left_at: Millis = 0
+        self.left_at: Millis = 0
         """When the last turn ended, if it left work over; else 0."""
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at: Millis = 0
@@ -148,13 +148,16 @@ class Driver:
             self.scheduled = True
             self._loop.call_soon(self._turn)
 
-    def respond(self) -> None:
+    def respond(self, began: Millis = 0) -> None:
         """Send what may leave at once; have a turn, unless one is coming or it would do nothing.
 
         For what another replica said, which is a batch already: it waits for nothing else.
+        `began`: when that began to be read, if work was left over. Clients owe nothing for it.
         """
         if self.stopped:
             return
+        if began:
+            self.left_at += monotonic_ms() - began
         self._send_ahead()
         if not self.scheduled and not self.replica.is_quiet:
             self._turn()
@@ -169,7 +172,7 @@ class Driver:
         if self.stopped:
             return
         try:
-            now, left_at = monotonic_ms(), self._left_at
+            now, left_at = monotonic_ms(), self.left_at
             self._take_turn(now)
             if left_at and now > left_at:
                 self._make_up(now - left_at)
@@ -186,13 +189,13 @@ class Driver:
         if waited_ms < KEPT_WAITING_MS and replica.decided - replica.applied <= PUT_OFF_MAX:
             return
         longest_ms = replica.settings.raft.election_ms // MAKING_UP_SHARE
-        until = self._left_at + min(MAKING_UP_FACTOR * waited_ms, longest_ms)
+        until = self.left_at + min(MAKING_UP_FACTOR * waited_ms, longest_ms)
         enough = self.counters.bytes_out + MAKING_UP_BYTES
-        while 0 < self._left_at < until and self.counters.bytes_out < enough and not self.stopped:
-            self._take_turn(self._left_at)
+        while 0 < self.left_at < until and self.counters.bytes_out < enough and not self.stopped:
+            self._take_turn(self.left_at)
 
     def _take_turn(self, now: Millis) -> None:
-        self._left_at = 0
+        self.left_at = 0
         self._carry_out(self.replica.take_effects(now, wall_ms(), self._is_gathering()))
         if self.replica.catch_up(now):
             self.schedule()
@@ -200,7 +203,7 @@ class Driver:
         deadline = self.replica.deadline()
         if deadline <= now:
             self.replica.wake(now)  # the timer does not run while turn follows turn
-            self._left_at = monotonic_ms()
+            self.left_at = monotonic_ms()
             self.schedule()
         elif self._timer is None or deadline < self._timer_at:
             self._arm(deadline, now)

@@ -330,6 +330,7 @@ class PeerSocket(asyncio.Protocol):
         """Hand messages to the replica."""
         links, conversation = self._links, self._conversation
         self._pulse.missed = 0
+        began = links.driver.left_at and monotonic_ms()
         try:
             messages = conversation.receive_data(data)
         except TurnedAway as refused:
@@ -356,7 +357,7 @@ class PeerSocket(asyncio.Protocol):
                 replica.raft.part_came(peer, now)
         except Exception as doubt:  # noqa: BLE001 - what is half done must not be built on
             links.driver.fail(doubt)
-        links.driver.respond()
+        links.driver.respond(began)
 
     @property
     def place(self) -> str:

@@ -75,11 +75,13 @@ class FakeDriver:
         self.replica = FakeReplica(gate)
         self.fatal = []
         self.peers = None
+        self.left_at = self.began = 0
 
     def schedule(self):
         pass
 
-    respond = schedule
+    def respond(self, began):
+        self.began = began
 
     def fail(self, error):
         self.fatal.append(error)

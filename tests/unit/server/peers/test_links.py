@@ -394,6 +394,15 @@ async def test_the_first_part_of_a_message_is_told_of_and_the_whole_when_it_is_t
     await finish(end)
 
 
+@pytest.mark.parametrize("left_at", [0, 1])
+async def test_reading_is_timed_only_while_the_driver_has_work_left_over(pair, left_at):
+    a, b = pair
+    b.driver.left_at = left_at
+    a.links.send([("b", Heartbeat(1, 0, 0))])
+    await b.until(lambda: ("a", Heartbeat(1, 0, 0)) in b.told)
+    assert bool(b.driver.began) == bool(left_at)
+
+
 async def test_a_link_that_takes_nothing_more_is_broken_off(pair):
     a, b = pair
     a.links.links["b"].pause_writing()
