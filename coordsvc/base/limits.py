@@ -87,6 +87,7 @@ PROPOSALS_BYTES_MAX: Final = 64 * MIB  # not yet committed; beyond it writes are
 UNTHROTTLED_BYTES_MAX: Final = 16 * MIB  # of those, of ZooKeeper clients; more is not read yet
 PASSED_ON_BYTES_MAX = 2 * MIB  # of those, at the leader or on the way to it; the rest wait
 PASSED_ON_COMMANDS_MAX = 4_096  # likewise: so many bytes of tiny ones take seconds to apply
+APPLIED_LAG_MAX = 10_000  # decided entries; a member with more to apply is not ready
 PEER_FRAME_BYTES_MAX: Final = 16 * MIB
 SNAPSHOT_CHUNK_BYTES = 256 * KIB
 SNAPSHOT_CHUNKS_AT_ONCE_MAX: Final = 4  # from a busy leader: as much as one AppendRequest

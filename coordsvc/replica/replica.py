@@ -182,6 +182,8 @@ class Replica(Turning):
         self.snapshots.interrupt(peer, now)  # what was on its way on an older link is lost
         is_empty = greeting is not None and greeting.is_empty
         self.health.link_made(peer, self._effects, is_empty=is_empty)
+        if greeting is not None:
+            self.health.arrears.greeted(peer, greeting.applied)
         self.raft.link_made(peer, now)
         if self.leading:
             self._due.tell_time()

@@ -98,6 +98,7 @@ class Turning:
         self._leader_known_at = self._housekeeping_at = now
         self.cluster_time = ClusterTime(now, self.raft.last_stamp_ms)
         self.members.gate.time_ms = self.cluster_time.known_ms
+        self.members.gate.applied = self.health.applied_to_tell
         self._wall_ms: Millis = 0
         self._applied_before: Index = 0  # when commands were last seen to wait for the log
         self._more = False  # is left to the next turn: what a follower lacks, or a late tick

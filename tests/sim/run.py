@@ -223,6 +223,7 @@ class Run:
             mock.patch.object(limits, "EPHEMERALS_AT_ONCE_MAX", 1 + events // 200),
             mock.patch.object(limits, "NODES_UNSHARDED_MAX", 1 + events // 100),
             mock.patch.object(limits, "APPEND_CATCH_UP_ENTRIES", events // 5),
+            mock.patch.object(limits, "APPLIED_LAG_MAX", events // 20),
             mock.patch.object(checkpoints, "CHECKPOINT_EVERY", CHECKPOINT_EVERY),
             mock.patch("coordsvc.raft.log.FREED_AT_ONCE_MAX", 1 + events // 200),
         ):

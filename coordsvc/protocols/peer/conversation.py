@@ -6,7 +6,8 @@ Both sides greet first::
      number of the own data folder, own addresses [peer, client, http], index of the membership,
      its members whose data folders no leader has met, for how long a lease may count on it,
      index of the latest membership known to be committed, term of the last entry,
-     numbers of the data folders that the membership notes, whether it knows beats]
+     numbers of the data folders that the membership notes, whether it knows beats,
+     its cluster time, how far it has applied]
 
 The side that dialled must be told the name it dialled; a greeting from another cluster ends the
 link before any message is looked at. Whoever is no member, or comes with another data folder than
@@ -106,7 +107,7 @@ class PeerConversation:
         places = [info.peer, info.client, info.http]
         fields = [MAGIC, VERSION, me.cluster, me.node, to, info.identity, places, knows.index]
         more = [said.unmet, said.sticky_ms, knows.committed, knows.last_term, knows.folders]
-        body: bytes = msgpack.packb([*fields, *more, True, said.time_ms])
+        body: bytes = msgpack.packb([*fields, *more, True, said.time_ms, said.applied])
         return len(body).to_bytes(4, "big") + body
 
     def farewell(self, dismissal: Dismissal) -> bytes:
@@ -218,4 +219,5 @@ def _greeting_of(info: MemberInfo, index: Index, more: list[object]) -> Greeting
         case _:
             knowledge = Knowledge(index)
     time_ms = more[6] if len(more) > 6 and isinstance(more[6], int) else -1
-    return Greeting(info, knowledge, unmet, sticky_ms, time_ms)
+    applied = more[7] if len(more) > 7 and isinstance(more[7], int) else 0
+    return Greeting(info, knowledge, unmet, sticky_ms, time_ms, applied)

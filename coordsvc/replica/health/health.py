@@ -5,7 +5,7 @@ has an alarm nobody takes what makes the state grow: a log that cannot be writte
 one member's clients. And each member tells the digest of its state to the leader, which compares
 (comparing.py). A member that differs from a majority stops serving and applying, and asks for a
 snapshot; its log, term and vote are sound and stay. Members also say which versions of the state
-machine they have (upgrade.py).
+machine they have (upgrade.py), and how far they have applied (arrears.py).
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.raft.node import RaftNode
 from coordsvc.replica import messages
 from coordsvc.replica.effects import Effects
+from coordsvc.replica.health.arrears import Arrears
 from coordsvc.replica.health.checkpoints import Checkpoints
 from coordsvc.replica.health.comparing import Comparing
 from coordsvc.replica.health.disk_room import DiskRoom
@@ -40,6 +41,7 @@ MEND_MS: Final = 2_000
 """How often to ask for what is to rebuild this state."""
 DIFFERS: Final = "the state of this replica differs from the others': it is being rebuilt"
 FAR_BEHIND: Final = "this replica has fallen too far behind: it is being sent a snapshot"
+IN_ARREARS: Final = "this replica has much of the log still to apply: others have applied it"
 
 
 class Host(Stateful, Protocol):
@@ -57,8 +59,8 @@ class Host(Stateful, Protocol):
     def writes(self) -> LogWrites:
         """What is on its way to the log."""
 
-    def hand_over(self, now: Millis) -> bool:
-        """Hand leadership to another; False if nobody can take it."""
+    def hand_over(self, now: Millis, to: NodeId | None = None) -> bool:
+        """Hand leadership to another, or `to` that one; False if nobody can take it."""
 
 
 class Health:
@@ -79,6 +81,7 @@ class Health:
         self.checkpoints = Checkpoints()
         ours = messages.Versions(versions.OLDEST, versions.NEWEST)
         self.upgrade = Upgrade(node, raft, ours, log=log)
+        self.arrears = Arrears(node, raft)
         self.differs = False
         """Whether this state is known to be wrong."""
         self.halted = False
@@ -133,6 +136,10 @@ class Health:
             case messages.Versions():
                 self.upgrade.told(peer, message)
 
+    def applied_to_tell(self) -> Index:
+        """Return how far this member has applied, for its greeting; 0 if that serves nobody."""
+        return 0 if self.halted else self._host.applied
+
     # Room.
 
     def measured(self, free_bytes: int, effects: Effects) -> None:
@@ -158,6 +165,7 @@ class Health:
         """Nobody is held up by a member that cannot say that it has room again."""
         self.room.told(peer, full=False)
         self.upgrade.link_lost(peer)
+        self.arrears.link_lost(peer)
         self._snapshots.link_lost(peer)
         self.linked.discard(peer)
         self._came_empty.pop(peer, None)
@@ -177,6 +185,16 @@ class Health:
             self._mend(now, effects)
         if not self.halted and (now >= self._awaited_until or self._host.applied >= self._awaited):
             self.refusal = ""
+            if self.arrears.ahead and self.arrears.look(self._host.applied):
+                self._stand_aside(now)
+
+    def _stand_aside(self, now: Millis) -> None:
+        self._turn_away(IN_ARREARS)
+        for heir in self.arrears.heirs() if self._host.leading else []:
+            if self._host.hand_over(now, heir):
+                self.arrears.handed_over_in = self._raft.term
+                self._log.info("much is still to be applied: leadership is handed over", to=heir)
+                return
 
     def compare(self, now: Millis, effects: Effects) -> None:
         """Go on comparing, if that is this member's business."""
@@ -285,8 +303,8 @@ class Health:
         self.halted = True
         self._turn_away()
 
-    def _turn_away(self) -> None:
-        self.refusal = DIFFERS if self.differs else FAR_BEHIND
+    def _turn_away(self, why: str = FAR_BEHIND) -> None:
+        self.refusal = DIFFERS if self.differs else why
         self._desk.send_away(codes.BEHIND, self.refusal)
 
     def rebuilt(self, index: Index) -> None:

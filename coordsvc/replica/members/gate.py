@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from coordsvc.base.ids import Millis, NodeId, Term
+from coordsvc.base.ids import Index, Millis, NodeId, Term
 from coordsvc.base.ports import Logger
 from coordsvc.raft.membership import is_sole_voter, is_voter, members_of
 from coordsvc.raft.messages import MemberInfo, Membership
@@ -44,6 +44,8 @@ class Greeting:
     """For how long a leader's lease may count on it."""
     time_ms: Millis = -1
     """Its cluster time; -1 if it knows none."""
+    applied: Index = 0
+    """The revision of its state; 0 if that cannot be used."""
 
     @property
     def is_empty(self) -> bool:
@@ -59,7 +61,10 @@ class Greeting:
 class Gate:
     """Decides about links, by the membership in force."""
 
-    __slots__ = ("_best", "_dismisser", "_linked", "_log", "_own", "_raft", "dismissal", "time_ms")
+    __slots__ = (
+        "_best", "_dismisser", "_linked", "_log", "_own", "_raft", "applied", "dismissal",
+        "time_ms",
+    )  # fmt: skip
 
     def __init__(self, own: MemberInfo, raft: RaftNode, log: Logger) -> None:
         self._own = own
@@ -75,13 +80,15 @@ class Gate:
         """Why this replica was turned away, if it was."""
         self.time_ms: Callable[[], Millis] = lambda: -1
         """What it tells of the cluster time."""
+        self.applied: Callable[[], Index] = lambda: 0
+        """What it tells of its state."""
 
     def greeting(self) -> Greeting:
         """Return what this replica says of itself."""
         membership = self._raft.membership
         unmet = [name for name in members_of(membership) if not membership.info_of(name).identity]
-        sticky_ms = self._raft.sticky_ms
-        return Greeting(self._own, self._knowledge(), tuple(unmet), sticky_ms, self.time_ms())
+        sticky_ms, knows = self._raft.sticky_ms, self._knowledge()
+        return Greeting(self._own, knows, tuple(unmet), sticky_ms, self.time_ms(), self.applied())
 
     def _knowledge(self) -> Knowledge:
         raft = self._raft

@@ -12,14 +12,13 @@ from typing import Final
 from aiohttp import web
 
 from coordsvc import __version__
+from coordsvc.base import limits
 from coordsvc.base.compiled import is_compiled
 from coordsvc.base.errors import Refused
 from coordsvc.base.vocabulary import ops
 from coordsvc.server.local import Local
 from coordsvc.server.server import Server
 
-APPLIED_LAG_MAX: Final = 10_000
-"""A node this many decided entries behind is still loading: reads there would be old."""
 CATCH_UP_S: Final = 1.0
 """How long a probe waits for a node that has just started; probes give up after two or three."""
 LOG_BUSY_S_MAX: Final = 10.0
@@ -119,7 +118,8 @@ class Health:
             return "has not caught up since its start"
         replica = self._server.replica
         behind = replica.raft.commit_known - replica.applied
-        return "" if behind <= APPLIED_LAG_MAX else f"{behind} decided entries are to be applied"
+        is_near = behind <= limits.APPLIED_LAG_MAX
+        return "" if is_near else f"{behind} decided entries are to be applied"
 
     def _state(self) -> str:
         return self._server.replica.health.refusal

@@ -122,6 +122,15 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house, g
         assert touched == due
 
 
+def test_so_is_one_that_is_turned_away(house, guest):
+    session, touched, again = guest.talk.session, [], house.guest()
+    house.replica.touch = lambda session, _now: touched.append(session)
+    house.replica.health.refusal = "not now"
+    again.send([ops.HELLO, ops.MAGIC, [1], session, b"password", 2_000, 0, "me", b""])
+    assert again.talk.closed
+    assert touched == [session]
+
+
 def test_an_event_that_is_not_packed_yet_counts_towards_the_outbox_with_path_and_data(guest):
     event = Event(ops.CHANGED, "/" + "a" * 999, 7, (0,) * 13, bytes(20_000))
     guest.talk.notify(1, event)

@@ -33,7 +33,7 @@ class Door:
     """A membership of a, b and c at index 5, whose folders are known by number."""
 
     def __init__(self, me, number=7):
-        self.said = Greeting(MemberInfo(me, number, *PLACES), KNOWN, ("z",), 900, 12_345)
+        self.said = Greeting(MemberInfo(me, number, *PLACES), KNOWN, ("z",), 900, 12_345, 6)
         self.members = {"a": 7, "b": 7, "c": 7}
 
     def greeting(self):
@@ -136,7 +136,7 @@ def test_who_was_dialled_must_answer():
 def test_who_greets_says_where_it_is_and_which_folder_it_has():
     listener = conversation("b")
     listener.receive_data(conversation("a", "b").greeting("b"))
-    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), KNOWN, ("z",), 900, 12_345)
+    assert listener.told == Greeting(MemberInfo("a", 7, *PLACES), KNOWN, ("z",), 900, 12_345, 6)
 
 
 def test_a_greeting_may_end_after_the_names():

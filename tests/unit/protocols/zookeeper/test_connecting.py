@@ -141,6 +141,15 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
         assert touched == due
 
 
+def test_so_is_one_that_is_turned_away(house):
+    old, touched, again = house.guest(), [], Guest(house)
+    house.replica.touch = lambda session, _now: touched.append(session)
+    house.replica.health.refusal = "not now"
+    again.greet(session=old.session, password=old.password)
+    assert again.talk.closed
+    assert touched == [old.session]
+
+
 def taken_over_slowly(house, ms, before=4_000, after=40_000):
     """Return who takes a session over with another timeout, while the disk needs so long."""
     old, again = house.guest(timeout=before), Guest(house)

@@ -1,0 +1,55 @@
+"""Arrears: whether this member has so much still to apply that clients are better off at another.
+
+One that starts again listens and votes at once, but applies for seconds what is behind its
+snapshot. Members say in their greeting how far they have applied. That only grows while the link
+stands, so two are never in arrears to one another; and where all start together, nobody is.
+"""
+
+from __future__ import annotations
+
+from coordsvc.base import limits
+from coordsvc.base.ids import Index, NodeId, Term
+from coordsvc.raft.node import RaftNode
+
+
+class Arrears:
+    """Compares what is applied here with what the others had applied when they greeted."""
+
+    __slots__ = ("_former", "_node", "_raft", "ahead", "handed_over_in")
+
+    def __init__(self, node: NodeId, raft: RaftNode) -> None:
+        self._node = node
+        self._raft = raft
+        self.ahead: dict[NodeId, Index] = {}
+        """Who may be far ahead, and how far it had applied. While nobody is, no look is due."""
+        self._former: NodeId | None = None
+        """Who led last, of the others."""
+        self.handed_over_in: Term = 0
+        """Once in a term: nothing is written while an heir is waited for."""
+
+    def greeted(self, peer: NodeId, applied: Index) -> None:
+        """A link stands to one that has applied so much."""
+        self.ahead[peer] = applied
+
+    def link_lost(self, peer: NodeId) -> None:
+        """Nobody is sent to a member that may be gone."""
+        self.ahead.pop(peer, None)
+
+    def look(self, applied: Index) -> bool:
+        """Tell whether this member is in arrears, and can make them up.
+
+        Without a leader it cannot get beyond its own commit index: it is as good as it will be.
+        """
+        raft = self._raft
+        if raft.leader not in {None, self._node}:
+            self._former = raft.leader
+        far = applied + limits.APPLIED_LAG_MAX
+        self.ahead = {peer: theirs for peer, theirs in self.ahead.items() if theirs > far}
+        reachable = raft.commit if raft.leader is None else raft.commit_known
+        return reachable > far and bool(self.ahead)
+
+    def heirs(self) -> list[NodeId]:
+        """Return who should lead in its place. Not who led before: it gave up for a reason."""
+        if self.handed_over_in == self._raft.term:
+            return []
+        return [peer for peer in self.ahead if peer != self._former]
