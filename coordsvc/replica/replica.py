@@ -13,6 +13,7 @@ from coordsvc.raft.messages import MOST_OFTEN, AppendRequest, Heartbeat, Message
 from coordsvc.replica import messages
 from coordsvc.replica.codec import internal_command
 from coordsvc.replica.effects import LogReset, ReadSnapshot, Restored, StoreChunk
+from coordsvc.replica.health.health import IN_ARREARS
 from coordsvc.replica.members.changes import MembersChange
 from coordsvc.replica.members.gate import Greeting
 from coordsvc.replica.members.members import MembersAnswer
@@ -69,6 +70,11 @@ class Replica(Turning):
         known = self.machine.sessions.by_id.get(session)
         if known is not None and known.password == password:
             self.touch(session, now)
+
+    def touch_turned_away(self, session: SessionId, password: bytes | None, now: Millis) -> None:
+        """As `touch_by_greeting`, but only in arrears: every other refusal may last for ever."""
+        if self.health.refusal == IN_ARREARS:
+            self.touch_by_greeting(session, password, now)
 
     def submit(self, client: Client, serial: Serial, command: bytes) -> None:
         """Propose a mutation of an attached client, or forward it to the leader.

@@ -175,7 +175,6 @@ class NativeConversation(Connection):
             self._who, self._named = authenticated(self._who, hello.credentials, digest), True
         self._stage = ATTACHING
         self._replica.connect(self)
-        self._replica.touch_by_greeting(hello.session, hello.password, now)  # also if turned away
         needed = hello.last_revision
         if hello.session == ops.NO_SESSION:  # a session is opened behind what is decided anyway
             needed = max(needed, self._replica.decided)
@@ -185,11 +184,13 @@ class NativeConversation(Connection):
         elif self._replica.stopping:
             self.rejected(codes.STOPPING, "this server is stopping")
         elif self._replica.health.refusal:
+            self._replica.touch_turned_away(hello.session, hello.password, now)
             self.rejected(codes.BEHIND, self._replica.health.refusal)
         elif hello.session == ops.NO_SESSION and self._replica.members.gate.standing:
             # What it holds is not kept up to date. With a session, the lack of a leader tells.
             self.rejected(codes.BEHIND, self._replica.members.gate.standing)
         elif hello.session > 0:
+            self._replica.touch_by_greeting(hello.session, hello.password, now)
             self._replica.read(
                 self,
                 0,

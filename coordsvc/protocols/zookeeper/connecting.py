@@ -55,7 +55,7 @@ class Connecting:
             return False
         is_behind = request.last_zxid_seen > replica.raft.last_index
         if replica.stopping or replica.health.refusal or is_behind:
-            replica.touch_by_greeting(request.session, request.password, replica.now)
+            replica.touch_turned_away(request.session, request.password, replica.now)
             return False  # a client must not travel back in time: it goes to another server
         self._request = request
         self.timeout_ms = min(

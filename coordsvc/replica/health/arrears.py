@@ -49,7 +49,8 @@ class Arrears:
         return reachable > far and bool(self.ahead)
 
     def heirs(self) -> list[NodeId]:
-        """Return who should lead in its place. Not who led before: it gave up for a reason."""
+        """Return who should lead, the furthest first. Not who led before: it had its reason."""
         if self.handed_over_in == self._raft.term:
             return []
-        return [peer for peer in self.ahead if peer != self._former]
+        furthest = sorted(self.ahead, key=self.ahead.__getitem__, reverse=True)
+        return [peer for peer in furthest if peer != self._former]

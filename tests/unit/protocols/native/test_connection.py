@@ -2,9 +2,12 @@
 
 import io
 
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.protocols.native.conversation import TAKING_MS
 from coordsvc.protocols.native.reads import Attach
+from coordsvc.replica.health.health import DIFFERS, IN_ARREARS
 from coordsvc.replica.reads.behind import GREETINGS_PER_TURN_MAX
 from coordsvc.state.events import Event
 from coordsvc_client.wire import ops
@@ -122,13 +125,14 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house, g
         assert touched == due
 
 
-def test_so_is_one_that_is_turned_away(house, guest):
+@pytest.mark.parametrize(("refusal", "counts"), [(IN_ARREARS, True), (DIFFERS, False)])
+def test_so_is_one_that_is_turned_away_for_a_while(house, guest, refusal, counts):
     session, touched, again = guest.talk.session, [], house.guest()
     house.replica.touch = lambda session, _now: touched.append(session)
-    house.replica.health.refusal = "not now"
+    house.replica.health.refusal = refusal
     again.send([ops.HELLO, ops.MAGIC, [1], session, b"password", 2_000, 0, "me", b""])
     assert again.talk.closed
-    assert touched == [session]
+    assert touched == [session] * counts
 
 
 def test_an_event_that_is_not_packed_yet_counts_towards_the_outbox_with_path_and_data(guest):

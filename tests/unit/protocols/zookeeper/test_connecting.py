@@ -4,6 +4,7 @@ import pytest
 
 from coordsvc.protocols.zookeeper import numbers, records
 from coordsvc.protocols.zookeeper.jute import Reader, pack_frame
+from coordsvc.replica.health.health import DIFFERS, IN_ARREARS
 from tests.unit.protocols.zookeeper.conftest import Guest
 from tests.unit.replica.conftest import PASSWORD, FakeClient
 
@@ -141,13 +142,14 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
         assert touched == due
 
 
-def test_so_is_one_that_is_turned_away(house):
+@pytest.mark.parametrize(("refusal", "counts"), [(IN_ARREARS, True), (DIFFERS, False)])
+def test_so_is_one_that_is_turned_away_for_a_while(house, refusal, counts):
     old, touched, again = house.guest(), [], Guest(house)
     house.replica.touch = lambda session, _now: touched.append(session)
-    house.replica.health.refusal = "not now"
+    house.replica.health.refusal = refusal
     again.greet(session=old.session, password=old.password)
     assert again.talk.closed
-    assert touched == [old.session]
+    assert touched == [old.session] * counts
 
 
 def taken_over_slowly(house, ms, before=4_000, after=40_000):

@@ -101,6 +101,13 @@ def test_it_hands_leadership_on_but_not_back(cluster, late):
     assert in_arrears(cluster) == [late]
 
 
+def test_the_furthest_is_asked_first_for_another_may_be_in_arrears_too():
+    arrears = Arrears("a", Mock(term=1))
+    for peer, applied in (("b", 50_000), ("c", 90_000), ("d", 70_000)):
+        arrears.greeted(peer, applied)
+    assert arrears.heirs() == ["c", "d", "b"]
+
+
 def test_it_goes_on_leading_if_only_its_forerunner_could(cluster, late):
     former, (third,) = cluster.leader, set(cluster.followers) - {late}
     cluster.stop(third)
