@@ -37,7 +37,7 @@ class Round(NamedTuple):
 
     waits_s: list[float]
     busy_s: float
-    """For how long the member went on applying: if that is short, the waits show nothing."""
+    """Until the member answered a read over HTTP: below a second, the waits show nothing."""
 
 
 @contextmanager
@@ -128,7 +128,7 @@ def _print(what: str, rounds: list[Round]) -> None:
         f"{what}: median {median(each for found in rounds for each in found.waits_s):.2f} s;"
         f" the slowest of {CLIENTS} in each round: "
         + " ".join(f"{max(found.waits_s):.2f}" for found in rounds)
-        + "; it was through after "
+        + "; it answered over HTTP after "
         + " ".join(f"{found.busy_s:.1f}" for found in rounds)
     )
 
