@@ -170,6 +170,11 @@ def without_what_varies(text: str) -> list[str]:
     ]
 
 
+def by_thread(lines: list[str]) -> list[str]:
+    """Put the events last, in their order: a thread of their own prints them, when it gets to."""
+    return sorted(lines, key=lambda line: line.startswith("WatchedEvent"))
+
+
 @pytest.mark.skipif(not COMMAND_LINE.exists(), reason=f"no {COMMAND_LINE}")
 def test_the_command_line_of_zookeeper_prints_what_it_prints_there(service):
     script = (HERE / "zkcli.txt").read_text().splitlines()
@@ -185,4 +190,4 @@ def test_the_command_line_of_zookeeper_prints_what_it_prints_there(service):
     )
     _, _, told = done.stdout.partition("JLine support is disabled\n")
     expected = [line for line in script if not line.startswith("> ")]
-    assert without_what_varies(told) == expected, done.stdout
+    assert by_thread(without_what_varies(told)) == by_thread(expected), done.stdout
