@@ -1,5 +1,6 @@
 """What holds for every test."""
 
+import faulthandler
 import gc
 import os
 import signal
@@ -36,6 +37,16 @@ def pytest_collection_finish() -> None:
     find(st.booleans(), bool)
     gc.collect()
     gc.freeze()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Keep `faulthandler_timeout` from a test that is allowed longer than others.
+
+    The stacks are read without the GIL, which can crash a process that is at work.
+    """
+    if item.get_closest_marker("timeout"):
+        faulthandler.cancel_dump_traceback_later()
 
 
 @pytest.fixture(autouse=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import email
-import faulthandler
 import os
 import re
 import shutil
@@ -179,7 +178,6 @@ def tree_that_compiles(modules: list[str], folder: Path) -> Path:
 @pytest.mark.usefixtures("hasty_compiler")
 @needs_a_compiler
 def test_a_compiled_wheel_has_each_room_compiled_and_all_sources(build, server, tmp_path, modules):
-    faulthandler.cancel_dump_traceback_later()  # compiling takes longer than tests otherwise may
     compiled = build(tree_that_compiles(modules, tmp_path / "tree"), "1")
     assert ("without knowing what is hot" in compiled.said) != is_gcc(), compiled.said
     assert not compiled.path.name.endswith("-any.whl")
