@@ -152,11 +152,12 @@ class Driver:
         """Send what may leave at once; have a turn, unless one is coming or it would do nothing.
 
         For what another replica said, which is a batch already: it waits for nothing else.
-        `began`: when that began to be read, if work was left over. Clients owe nothing for it.
+        `began`: when that began to be read, if work was left over. Clients owe nothing for it,
+        but at a leader: what that reads is mostly what the followers' clients ask.
         """
         if self.stopped:
             return
-        if began:
+        if began and not self.replica.leading:
             self.left_at += monotonic_ms() - began
         self._send_ahead()
         if not self.scheduled and not self.replica.is_quiet:

@@ -73,12 +73,13 @@ async def test_a_time_in_which_nothing_was_left_is_not_made_up_for(rounds):
     assert await rounds.turns(after_ms=500) == 1
 
 
-async def test_nor_is_the_time_that_other_members_took(rounds, stand):
-    rounds.replica.decided = 1_000
+@pytest.mark.parametrize(("leading", "owed_ms"), [(False, 10), (True, 30)])
+async def test_nor_is_the_time_that_a_leader_took(rounds, stand, leading, owed_ms):
+    rounds.replica.decided, rounds.replica.leading = 1_000, leading
     await rounds.turns(after_ms=0)
     rounds.now += 30
     stand.driver.respond(rounds.now - 20)
-    assert await rounds.turns(after_ms=0) == 1 + 40
+    assert await rounds.turns(after_ms=0) == 1 + 4 * owed_ms
 
 
 async def test_who_has_failed_makes_up_for_nothing(rounds, stand):
