@@ -72,8 +72,8 @@ class Replica(Turning):
             self.touch(session, now)
 
     def touch_turned_away(self, session: SessionId, password: bytes | None, now: Millis) -> None:
-        """As `touch_by_greeting`, but only in arrears: every other refusal may last for ever."""
-        if self.health.refusal == IN_ARREARS:
+        """As `touch_by_greeting`, while arrears are made up: other refusals may last for ever."""
+        if self.health.refusal == IN_ARREARS and not self.health.arrears.is_stalled:
             self.touch_by_greeting(session, password, now)
 
     def submit(self, client: Client, serial: Serial, command: bytes) -> None:

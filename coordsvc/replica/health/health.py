@@ -185,7 +185,7 @@ class Health:
             self._mend(now, effects)
         if not self.halted and (now >= self._awaited_until or self._host.applied >= self._awaited):
             self.refusal = ""
-            if self.arrears.ahead and self.arrears.look(self._host.applied):
+            if self.arrears.ahead and self.arrears.look(self._host.applied, now):
                 self._stand_aside(now)
 
     def _stand_aside(self, now: Millis) -> None:

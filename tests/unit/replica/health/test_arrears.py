@@ -9,6 +9,7 @@ from coordsvc.base.vocabulary import codes
 from coordsvc.replica import applying
 from coordsvc.replica.health.arrears import Arrears
 from coordsvc.replica.health.health import IN_ARREARS
+from tests.unit.replica.conftest import PASSWORD
 from tests.unit.replica.divergence import fill, watch_for
 
 LAG = 100
@@ -67,7 +68,7 @@ def test_a_few_entries_are_waited_for(cluster, monkeypatch):
     for_ms(cluster, 300, lambda: not in_arrears(cluster))
 
 
-def test_where_all_start_together_none_is_better_than_another(cluster):
+def test_where_all_start_from_the_same_snapshot_none_is_better_than_another(cluster):
     restart(cluster, *cluster.members)
     watch_for(cluster, lambda: all(cluster[name].applied for name in cluster.members))
     for_ms(cluster, 300, lambda: not in_arrears(cluster))
@@ -79,17 +80,42 @@ def test_nobody_is_sent_to_members_that_are_gone(cluster, late):
 
 
 def test_nor_to_those_whose_state_is_of_no_use(cluster):
-    health = cluster[cluster.followers[0]].health
-    assert health.applied_to_tell() > ENTRIES
-    health.halt()
-    assert health.applied_to_tell() == 0
+    replica = cluster[cluster.followers[0]]
+    assert replica.members.gate.greeting().applied > ENTRIES
+    replica.health.halt()
+    assert replica.members.gate.greeting().applied == 0
+
+
+def test_a_session_is_not_kept_alive_by_one_that_gets_no_further(make_cluster, monkeypatch):
+    for limit in ("APPLIED_LAG_MAX", "APPEND_CATCH_UP_ENTRIES", "APPEND_ENTRIES_MAX"):
+        monkeypatch.setattr(limits, limit, 4)
+    cluster = make_cluster(known=True)
+    name = cluster.followers[0]
+    session = cluster.client(name, 4_000).session
+    cluster.stop(name)
+    fill(cluster, cluster.client(cluster.leader), 1_500)
+    cluster.start(name)
+    cluster.members[name].slow_disk = True
+    for _ in range(14):
+        cluster.advance(500)
+        cluster[name].touch_turned_away(session, PASSWORD, cluster.now)
+    assert in_arrears(cluster) == [name]
+    assert session in cluster[name].machine.sessions.by_id
+    assert session not in cluster[cluster.leader].machine.sessions.by_id
+
+
+def test_who_gets_further_is_not_stalled():
+    arrears = Arrears("a", Mock(leader=None, commit=0))
+    for applied, now, is_stalled in ((0, 5_000, False), (0, 6_001, True), (1, 9_000, False)):
+        arrears.look(applied, now)
+        assert arrears.is_stalled is is_stalled
 
 
 @pytest.mark.parametrize(("leader", "is_in_arrears"), [("b", True), (None, False)])
 def test_entries_that_are_still_to_come_count_only_while_somebody_leads(leader, is_in_arrears):
     arrears = Arrears("a", Mock(leader=leader, commit=5, commit_known=1_000_000))
     arrears.greeted("c", 1_000_000)
-    assert arrears.look(5) is is_in_arrears
+    assert arrears.look(5, 0) is is_in_arrears
 
 
 def test_it_hands_leadership_on_but_not_back(cluster, late):
@@ -102,7 +128,7 @@ def test_it_hands_leadership_on_but_not_back(cluster, late):
 
 
 def test_the_furthest_is_asked_first_for_another_may_be_in_arrears_too():
-    arrears = Arrears("a", Mock(term=1))
+    arrears = Arrears("a", Mock(term=1, peers=lambda: dict.fromkeys("bcd", Mock())))
     for peer, applied in (("b", 50_000), ("c", 90_000), ("d", 70_000)):
         arrears.greeted(peer, applied)
     assert arrears.heirs() == ["c", "d", "b"]
@@ -116,14 +142,25 @@ def test_it_goes_on_leading_if_only_its_forerunner_could(cluster, late):
     for_ms(cluster, 300, lambda: cluster[late].leading)
 
 
+def test_writes_do_not_wait_for_an_heir_that_has_been_silent(cluster, late):
+    former, (third,) = cluster.leader, set(cluster.followers) - {late}
+    cluster.hold(late, third)
+    cluster.hold(third, late)
+    assert cluster[former].hand_over(cluster.now, late)
+    watch_for(cluster, lambda: cluster[late].leading, patience_ms=100)
+    for_ms(cluster, 300, lambda: not cluster[late].raft.handing_over)
+    assert in_arrears(cluster) == [late]
+
+
 def test_an_heir_that_does_not_take_over_is_asked_only_once(cluster, late, monkeypatch):
     monkeypatch.setattr(applying, "APPLIED_PER_TURN_MAX", 1)
     former, (third,) = cluster.leader, set(cluster.followers) - {late}
     raft = cluster[late].raft
     assert cluster[former].hand_over(cluster.now, late)
-    watch_for(cluster, lambda: raft.handing_over, patience_ms=200)
+    watch_for(cluster, lambda: raft.peers() and raft.peers()[third].has_answered, patience_ms=200)
     cluster.hold(late, third)
     cluster.hold(third, late)
+    watch_for(cluster, lambda: raft.handing_over, patience_ms=100)
     watch_for(cluster, lambda: not raft.handing_over)
     assert cluster[late].health.arrears.heirs() == []
     assert in_arrears(cluster) == [late]
