@@ -94,7 +94,15 @@ NOT_FOR_READERS: Final = "-Wno-misleading-indentation"
 """To look for it in mypyc's long files takes GCC about as long as to parse them."""
 OURS: Final = "-fvisibility=hidden"
 """What one module calls of another is called directly, and may be drawn in."""
-COUNTING: Final = ("-fprofile-generate", "-fprofile-update=prefer-atomic", OURS)
+UNPOLISHED: Final = (
+    *("-fno-tree-pre", "-fno-code-hoisting", "-fno-tree-dominator-opts", "-fno-tree-loop-optimize"),
+    *("-fno-gcse", "-fno-rerun-cse-after-loop", "-fno-cse-follow-jumps", "-fno-forward-propagate"),
+    *("-fno-dse", "-fno-dce", "-fno-crossjumping", "-fno-if-conversion", "-fno-peephole2"),
+    *("-fno-cprop-registers", "-fno-schedule-insns2"),
+)
+"""Passes that come after the counters are put in: a third of the time, for modules that run once.
+With a lower -O the branches would be others, and their counts of no use."""
+COUNTING: Final = ("-fprofile-generate", "-fprofile-update=prefer-atomic", *UNPOLISHED, OURS)
 """Have each branch counted, by GCC."""
 LEARNED: Final = (
     *("-fprofile-use", "-fprofile-partial-training", "-Wno-missing-profile"),
