@@ -74,14 +74,15 @@ class ClusterTime:
         `now` is the monotonic clock; `applied_ms` the largest stamp among applied entries, which
         tells the time to those who have not made it: `leads` says who has.
         """
-        passed = now - self._read_at
-        self._read_at = now
+        before, self._read_at = self._read_at, now
         if self._ms < 0:
             self._ms = wall_ms
         elif applied_ms != self._applied_ms and not leads:
             self._ms, self._found_ms = applied_ms, -1
         else:
-            drawn = passed * DRAWN_PER_MILLE // 1_000
+            passed = now - before
+            # Not a share of `passed`: for a busy leader that would always be rounded to nothing.
+            drawn = now * DRAWN_PER_MILLE // 1_000 - before * DRAWN_PER_MILLE // 1_000
             gap = wall_ms - self._ms - passed
             self._ms += passed + max(-drawn, min(drawn, gap))
         if applied_ms != self._applied_ms:

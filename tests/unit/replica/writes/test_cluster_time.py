@@ -241,8 +241,21 @@ def test_no_jump_of_the_wall_clock_makes_it_jump_or_stand(steps, leads):
         skew += jump
         shown = time.read(now, 10 * HOUR + now + skew, 0, leads=leads)
         most = passed * DRAWN_PER_MILLE // 1_000
-        assert passed - most <= shown - before <= passed + most
+        rounded = int(passed * DRAWN_PER_MILLE % 1_000 > 0)
+        assert abs(shown - before - passed) <= most + rounded
+        assert abs(shown - 10 * HOUR - now) <= now * DRAWN_PER_MILLE // 1_000
         before = shown
+
+
+@pytest.mark.parametrize("every_ms", [1, 5, 50, 1_000])
+@pytest.mark.parametrize("sign", [1, -1])
+def test_it_is_drawn_as_fast_however_often_it_is_read(every_ms, sign):
+    time = ClusterTime(now=0)
+    shown = [time.read(0, 2 * HOUR, 0, leads=True)]
+    for now in range(every_ms, 2_001, every_ms):
+        shown.append(time.read(now, (2 + sign) * HOUR + now, 0, leads=True))
+    assert shown[-1] == 2 * HOUR + 2_000 + sign * 100
+    assert shown == sorted(shown)
 
 
 def test_it_comes_back_to_a_wall_clock_that_was_set():
