@@ -93,26 +93,29 @@ class Liveness:
             self._heard[session] = now
         return True
 
-    def lapse(self, now: Millis, owned: Callable[[SessionId], int] = _nothing) -> list[SessionId]:
+    def lapse(
+        self, now: Millis, owned: Callable[[SessionId], int] = _nothing, lag_ms: Millis = 0
+    ) -> list[SessionId]:
         """Return sessions that have newly lapsed, the earliest; their expiry is to be proposed.
 
-        `owned` tells how many ephemerals and claims go with one.
+        `owned` tells how many ephemerals and claims go with one. What was decided in the last
+        `lag_ms` may not be known here, such as a longer timeout: no deadline of that time counts.
         """
         if now > self._looked_at + STOOD_STILL_MS:
             self._pass_over(now - self._looked_at, now)
         self._looked_at = now
         over: list[SessionId] = []
-        heap = self._heap
-        if not heap or heap[0][0] > now:
+        heap, known = self._heap, now - lag_ms
+        if not heap or heap[0][0] > known:
             return over
         room = OWNED_AT_ONCE_MAX - sum(map(owned, self.lapsed))
-        while heap and heap[0][0] <= now and len(over) < LAPSED_AT_ONCE_MAX and room > 0:
+        while heap and heap[0][0] <= known and len(over) < LAPSED_AT_ONCE_MAX and room > 0:
             _, session = heapq.heappop(heap)
             timeout = self._timeouts.get(session)
             if timeout is None or session in self.lapsed:
                 continue
             until = self._heard[session] + timeout
-            if until <= now:
+            if until <= known:
                 self.lapsed[session] = None
                 self.lapsed_total += 1
                 over.append(session)

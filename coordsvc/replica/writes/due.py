@@ -24,7 +24,8 @@ class DueWork:
     """The leader's timers of the state machine."""
 
     __slots__ = (
-        "_added", "_asked", "_chance", "_liveness", "_log", "_proposals", "_raft", "is_late",
+        "_added", "_asked", "_chance", "_decided", "_decided_at", "_liveness", "_log", "_proposals",
+        "_raft", "_shown_until", "is_late",
     )  # fmt: skip
 
     def __init__(
@@ -45,6 +46,11 @@ class DueWork:
         """The state shows what came of the last asking at this revision, or later."""
         self._added = 0
         """How many deadlines of nodes the state had been given by the last asking."""
+        self._decided: Index = 0
+        self._decided_at: Millis = 0
+        """When nothing beyond `_decided` was."""
+        self._shown_until: Millis = 0
+        """The state shows all that was decided by then."""
         self.is_late = False
         """Whether to `go_on` after each apply."""
 
@@ -56,6 +62,7 @@ class DueWork:
         """
         self._liveness.lead(_timeouts_in(machine), now)
         self._asked, self.is_late = 0, False
+        self._decided, self._decided_at, self._shown_until = self._raft.last_index, now, now
         if unproven_ms:
             self._propose(ops.PROLONG_DELAYS, unproven_ms)
         else:
@@ -67,8 +74,17 @@ class DueWork:
         self.is_late = False  # what that one counts as added is no news
 
     def propose(self, machine: StateMachine, now: Millis, wall_ms: Millis) -> None:
-        """Propose what is due, once."""
-        for session in self._liveness.lapse(now, machine.sessions.owned_by):
+        """Propose what is due, once.
+
+        A session is judged as of a time that the state has reached: an entry that others have
+        applied, and this leader has not, may have given it a longer timeout.
+        """
+        if machine.revision >= self._decided:
+            commit = self._raft.commit
+            self._shown_until = now if machine.revision >= commit else self._decided_at
+            self._decided, self._decided_at = commit, now
+        lag_ms = now - self._shown_until
+        for session in self._liveness.lapse(now, machine.sessions.owned_by, lag_ms):
             self._log.info("session lapsed", session=session)
             self._propose(ops.EXPIRE_SESSION, session)
         self.go_on(machine, wall_ms)

@@ -7,6 +7,7 @@ import pytest
 from coordsvc.base import limits
 from coordsvc.base.ports import SilentLogger
 from coordsvc.base.vocabulary import ops
+from coordsvc.replica import applying
 from coordsvc.replica.replica import Replica
 from coordsvc.replica.sessions.liveness import OWNED_AT_ONCE_MAX, Liveness
 from coordsvc.replica.turning import HOUSEKEEPING_MS
@@ -14,7 +15,9 @@ from coordsvc.replica.writes.due import LATE_MS, DueWork
 from coordsvc.state import expiry
 from coordsvc.state.machine import StateMachine
 from coordsvc.state.parsing import read_entry
-from coordsvc.state.sessions import Session
+from coordsvc.state.sessions import ZOOKEEPER_CLIENT, Session
+from tests.unit.replica.conftest import Cluster, FakeClient
+from tests.unit.replica.divergence import fill, watch_for
 
 
 class Proposals:
@@ -27,6 +30,7 @@ class Proposals:
 
 class Raft:
     last_index = 50
+    commit = 0
 
 
 class Machine(StateMachine):
@@ -45,6 +49,45 @@ def test_a_session_that_lapses_is_expired_once():
     due.propose(StateMachine(), 1_000, 0)
     due.propose(StateMachine(), 2_000, 0)
     assert len(proposals.queued) == 1
+
+
+def test_a_session_is_judged_as_of_a_time_that_the_state_has_reached():
+    liveness, raft, machine = Liveness(), Raft(), StateMachine()
+    due = DueWork(raft, liveness, Proposals(), chance=random.Random(1), log=SilentLogger())
+    liveness.lead({7: 100, 8: 200, 9: 300}, 0)
+
+    def lapsed(now, *, applied, commit):
+        machine.revision, raft.commit = applied, commit
+        due.propose(machine, now, 0)
+        return list(liveness.lapsed)
+
+    assert lapsed(150, applied=1, commit=10) == []
+    assert lapsed(250, applied=9, commit=20) == []
+    assert lapsed(350, applied=10, commit=30) == [7], "who never catches up still ends sessions"
+    assert lapsed(351, applied=30, commit=30) == [7, 8, 9]
+
+
+def test_a_new_leader_does_not_end_a_session_by_a_timeout_that_its_log_has_replaced(monkeypatch):
+    cluster = Cluster(known=True)
+    leader, password = cluster[cluster.leader], b"p" * 16
+    first, second = FakeClient(leader), FakeClient(leader)
+    leader.enter(first, ops.OPEN_ZOOKEEPER, password, 1_000, ZOOKEEPER_CLIENT, "x:1")
+    silent = cluster.client(cluster.leader, timeout_ms=1_000).session
+    fill(cluster, cluster.client(cluster.leader), 1_500)
+    era = leader.machine.sessions.by_id[first.session].replies.era
+    leader.enter(second, ops.ATTACH_SESSION, first.session, password, 40_000, "x:2", era)
+    cluster.settle()
+    assert second.of("welcomed") == [("welcomed", first.session, 40_000)]
+    assert silent in leader.machine.sessions.by_id
+    for name in "abc":
+        cluster.stop(name)
+    for name in "abc":
+        cluster.start(name)
+    monkeypatch.setattr(applying, "APPLIED_PER_TURN_MAX", 1)
+    watch_for(cluster, lambda: cluster["a"].applied > leader.applied)
+    cluster.advance(1_100)
+    sessions = cluster["a"].machine.sessions.by_id
+    assert (first.session in sessions, silent in sessions) == (True, False)
 
 
 def test_ephemerals_and_claims_both_hold_back_the_next_expiry():
