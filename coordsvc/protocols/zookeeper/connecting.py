@@ -26,6 +26,8 @@ class Welcome:
     """The answer to a first frame, while it waits for the leader's word."""
 
     frame: bytes
+    good_until: Millis
+    """Later than this the client would believe in its session for longer than the leader does."""
 
 
 class Connecting:
@@ -120,7 +122,7 @@ class Connecting:
         answer = self._answer(self.timeout_ms, talk.session, password)
         if self._sure_until is None or replica.now <= self._sure_until:
             return answer
-        late = Welcome(answer)
+        late = Welcome(answer, replica.now + self.timeout_ms // DOUBT_SHARE)
         replica.read(talk, 0, late, consistency=ops.LINEARIZABLE, min_revision=0, now=replica.now)
         return None
 

@@ -403,6 +403,9 @@ class ZooKeeperConversation(Connection):
             begin(self._hall, read, self)
             self.settle(read.later)
         elif isinstance(read, Welcome):
-            self._open(read.frame)
+            if self._replica.now <= read.good_until:
+                self._open(read.frame)
+            else:
+                self._close()
         elif isinstance(read, ConnectRequest) and not self._connecting.resume(self):
             self.rejected(codes.SESSION_EXPIRED, "no such session, or not its password")

@@ -206,3 +206,14 @@ def test_one_that_is_taken_over_slowly_is_confirmed_first(house, ms, waits, befo
     (frame,) = told_at_once + again.frames()
     assert records.read_connect_response(Reader(frame)).timeout_ms == after
     assert again.create("/a").error == 0
+
+
+@pytest.mark.parametrize(("ms", "is_welcome"), [(1_333, True), (1_334, False)])
+def test_a_confirmation_that_has_itself_taken_long_lets_nobody_in(house, ms, is_welcome):
+    """The leader counts from when it was asked, the client from when it is answered."""
+    again, _ = taken_over_slowly(house, 2_000, after=4_000)
+    house.replica.take_effects(house.now, house.now)
+    house.now += ms
+    house.replica.now = house.now
+    house.replica.catch_up(house.now)
+    assert (len(again.sent()), again.talk.closed) == (int(is_welcome), not is_welcome)
