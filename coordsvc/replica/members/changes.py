@@ -160,11 +160,14 @@ def _require(condition: bool, fault: Fault, text: str) -> None:
         raise RefusedChange(fault, text)
 
 
-def check_fitness(target: Target, raft: RaftNode, node: NodeId, *, heard_after: Millis) -> None:
+def check_fitness(
+    target: Target, raft: RaftNode, node: NodeId, *, heard_after: Millis, holding: Index = 0
+) -> None:
     """Return if the new voters can go on without a break; `raft` is the leader's, `node` it.
 
-    Who was not heard from after `heard_after` counts as down. A change that was begun without a
-    majority of the new voters cannot be undone: nobody could be elected before one is back.
+    Who was not heard from after `heard_after` counts as down, and who lacks the entry `holding` as
+    behind: one whose disk hangs is heard all the same. A change that was begun without a majority
+    of the new voters cannot be undone: nobody could be elected before one is back.
 
     Raises:
         RefusedChange: those that are up and caught up are no majority of them, or a learner that
@@ -174,7 +177,10 @@ def check_fitness(target: Target, raft: RaftNode, node: NodeId, *, heard_after: 
     voters = raft.membership.voters
     if set(target.voters) == set(voters):
         return
-    fit = [name for name in target.voters if name == node or _is_fit(raft, name, heard_after)]
+    least = max(1, holding, raft.commit - LAG_ENTRIES_MAX)
+    fit = [
+        name for name in target.voters if name == node or _is_fit(raft, name, heard_after, least)
+    ]
     for name in target.voters:
         if name not in voters and name not in fit:
             raise RefusedChange(
@@ -209,12 +215,11 @@ def check_folders(change: MembersChange, target: Target, raft: RaftNode) -> None
         _require(is_known, Fault.NOT_CAUGHT_UP, f"the data folder of {name} is not noted yet")
 
 
-def _is_fit(raft: RaftNode, name: NodeId, heard_after: Millis) -> bool:
+def _is_fit(raft: RaftNode, name: NodeId, heard_after: Millis, least: Index) -> bool:
     view = raft.peers().get(name)
     return (
         view is not None
         and view.heard_ms > heard_after
         and view.flow != "snapshot"
-        and view.match > 0
-        and view.match + LAG_ENTRIES_MAX >= raft.commit
+        and view.match >= least
     )

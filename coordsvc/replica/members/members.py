@@ -86,6 +86,8 @@ class _Order:
     since: Millis
     """Who is up must show it after this."""
     until: Millis
+    commit: Index
+    """The commit index at `since`: who keeps up soon has all of that."""
     index: Index = 0
     """Where it was proposed; 0: not yet."""
     term: Term = 0
@@ -192,7 +194,8 @@ class Members:
                     tuple(message.remove),
                     message.expected,
                 )
-                order = _Order(peer, message.token, change, now, now + message.patience_ms)
+                until = now + message.patience_ms
+                order = _Order(peer, message.token, change, now, until, self._raft.commit)
                 if self._raft.role is Role.LEADER:
                     self._orders.append(order)
                 else:
@@ -256,7 +259,8 @@ class Members:
     ) -> None:
         change = waiting.change
         if leading:
-            self._orders.append(_Order(self._node, token, change, now, waiting.until))
+            order = _Order(self._node, token, change, now, waiting.until, self._raft.commit)
+            self._orders.append(order)
         elif self._leader is not None:
             request = MembersRequest(
                 token,
@@ -288,7 +292,7 @@ class Members:
             order.waits_for = Refusal.CHANGE_PENDING.value
             return
         try:
-            target = self._checked(order.change, heard_after=order.since)
+            target = self._checked(order.change, heard_after=order.since, holding=order.commit)
         except RefusedChange as refused:
             if refused.fault in _MAY_PASS and now < order.since + self._election_ms:
                 order.waits_for = refused.text
@@ -309,7 +313,7 @@ class Members:
         else:
             order.waits_for = proposed.value
 
-    def _checked(self, change: MembersChange, *, heard_after: Millis) -> Target:
+    def _checked(self, change: MembersChange, *, heard_after: Millis, holding: Index = 0) -> Target:
         """Return what a change leads to. RefusedChange: it must not be made."""
         raft = self._raft
         index = raft.membership_index
@@ -318,7 +322,7 @@ class Members:
                 Fault.BAD_VERSION, f"the membership is at revision {index}, not {change.expected}"
             )
         target = target_of(self._up_to_date(), change)
-        check_fitness(target, raft, self._node, heard_after=heard_after)
+        check_fitness(target, raft, self._node, heard_after=heard_after, holding=holding)
         if self._node in self._heard:  # else members are known by their names alone
             check_folders(change, target, raft)
         return target

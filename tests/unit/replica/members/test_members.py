@@ -186,6 +186,31 @@ def test_a_member_that_has_just_died_does_not_count_as_up(three):
 
 
 @pytest.mark.parametrize("asked_at", ["leader", "follower"])
+def test_nor_does_one_whose_disk_hangs_though_it_answers_heartbeats(three, asked_at):
+    leader, (hung, other) = three.leader, three.followers
+    client = three.client(leader, 60_000)
+    three.members[hung].slow_disk = True
+    client.put("/before")
+    three.settle()
+    outcome = change(three, leader if asked_at == "leader" else other, remove=(other,))
+    assert outcome.fault is Fault.QUORUM_AT_RISK
+    assert change(three, leader, remove=(hung,)).fault is None
+
+
+def test_one_that_catches_up_within_an_election_timeout_is_waited_for(three):
+    leader, (slow, other) = three.leader, three.followers
+    client = three.client(leader, 60_000)
+    three.members[slow].slow_disk = True
+    client.put("/before")
+    three.settle()
+    outcomes = ask(three, leader, MembersChange(remove=(other,)))
+    three.advance(800)
+    three.members[slow].slow_disk = False
+    three.advance(300)
+    assert [outcome.fault for outcome in outcomes] == [None]
+
+
+@pytest.mark.parametrize("asked_at", ["leader", "follower"])
 def test_the_leader_can_be_removed(three, asked_at):
     old = three.leader
     client = three.client(three.followers[0])
