@@ -101,7 +101,6 @@ class Health:
             outvoted=self._found_out,
             log=log,
         )
-        self._node = node
         self._host = host
         self._raft = raft
         self._desk = desk
@@ -148,7 +147,8 @@ class Health:
             full = self.room.alarm
             tell = self._log.warning if full else self._log.info
             tell("disk alarm" if full else "disk alarm over", free_bytes=free_bytes)
-            self._to_all(messages.DiskAlarm(full), effects)
+            # Not to the membership: a newcomer has none before it has room for a snapshot.
+            effects.send += [(peer, messages.DiskAlarm(full)) for peer in sorted(self.linked)]
 
     def link_made(self, peer: NodeId, effects: Effects, *, is_empty: bool = False) -> None:
         """A connection stands: what the peer said on an older one is said again if it holds."""
@@ -316,8 +316,3 @@ class Health:
         self.heirs_tried.clear()
         self.checkpoints.clear()
         self.comparing.forget()
-
-    def _to_all(self, message: messages.HealthMessage, effects: Effects) -> None:
-        members = self._raft.membership
-        everybody = dict.fromkeys((*members.voters, *members.voters_old, *members.learners))
-        effects.send += [(node, message) for node in everybody if node != self._node]

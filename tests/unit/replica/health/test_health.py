@@ -7,6 +7,7 @@ from coordsvc.replica import messages
 from coordsvc.replica.health.checkpoints import CHECKPOINT_EVERY
 from coordsvc.replica.health.comparing import COMPARE_MS
 from coordsvc.replica.snapshots.traffic import TRIM_EVERY
+from tests.unit.replica.conftest import Member
 from tests.unit.replica.divergence import (
     chunks,
     compared,
@@ -60,6 +61,20 @@ def test_a_newer_link_without_the_alarm_ends_it(cluster):
     cluster["b"].measured(0)
     cluster.settle()
     cluster["a"].link_made("b", cluster.now)  # b has started afresh, and has room
+    assert cluster["a"].health.room.refusal == ""
+
+
+def test_so_does_room_at_a_newcomer_that_knows_no_members_yet(cluster):
+    new = Member(cluster, "d", (), cluster.settings, 1, 4)
+    cluster.members["d"] = new
+    new.replica.measured(0)
+    for name, peer in ("ad", "da"):
+        cluster[name].link_made(peer, cluster.now)
+    cluster.settle()
+    assert cluster["a"].health.room.refusal
+    new.replica.measured(2 * RESERVE)
+    cluster.settle()
+    assert not new.replica.raft.membership.voters
     assert cluster["a"].health.room.refusal == ""
 
 
