@@ -287,7 +287,8 @@ class Leader:
 
     def _maybe_finish_handover(self, target: NodeId, progress: Progress) -> None:
         core = self._core
-        if progress.match == core.log.last_index:
+        # A joint membership is followed by an entry of ours as soon as it is committed.
+        if progress.match == core.log.last_index and not core.membership.voters_old:
             # Its time begins anew: an entry appended while it runs would cost it the election.
             self.handover = Handover(target, core.now + core.settings.election_ms, is_asked=True)
             self._asked_to_run = True

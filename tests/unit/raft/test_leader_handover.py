@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coordsvc.base import limits
 from coordsvc.raft.messages import AppendReply, AppendRequest, HeartbeatReply, TimeoutNow
 from coordsvc.raft.node import Refusal
@@ -55,6 +57,26 @@ def test_a_successor_whose_log_is_not_full_is_not_asked_yet() -> None:
     node.transfer_to("n2", LATE)
     ack(node, "n2", index=2)
     assert not sent(node.ready(), TimeoutNow)
+
+
+@pytest.mark.parametrize("gone", ["n5", "n1"])
+def test_a_successor_is_not_asked_before_it_has_the_entry_that_ends_a_joint_membership(
+    gone: str,
+) -> None:
+    """It would lose against all who have that entry, and its term depose this leader."""
+    everybody = ("n1", "n2", "n3", "n4", "n5")
+    node = leader(voters=everybody)
+    left = tuple(name for name in everybody if name != gone)
+    node.propose_membership(voters=left, learners=(), stamp_ms=0, now=LATE)
+    joint = node.last_index
+    node.ready()
+    assert node.transfer_to("n2", LATE)
+    for name in ("n2", "n3", "n4"):
+        ack(node, name, index=joint)
+    assert node.last_index == joint + 1
+    assert not sent(node.ready(), TimeoutNow)
+    ack(node, "n2", index=joint + 1)
+    assert [to for to, m in node.ready().send_now if type(m) is TimeoutNow] == ["n2"]
 
 
 def test_an_heir_that_is_behind_is_sent_long_appends_since_writes_wait_for_it() -> None:
