@@ -119,6 +119,8 @@ class Leader:
         if self.handover and core.now >= self.handover.until:
             core.logger.warning("raft.handover_failed", target=self.handover.target)
             self.handover = None
+            if core.commit >= max(self._term_index, core.members.index):
+                self._maybe_go_on_changing()
         due = min(self._heartbeat_at, self._doubt_at)
         if core.now < due:
             return
@@ -255,18 +257,23 @@ class Leader:
                 self._maybe_go_on_changing()
 
     def _maybe_go_on_changing(self) -> None:
-        """Leave a joint membership that is committed; retire, if a committed one is without us."""
-        core, membership = self._core, self._core.membership
-        if membership.voters_old:
-            self._append_membership(rules.leave(membership), core.log.last_stamp_ms)
-        elif core.me not in membership.voters:
-            self._retire()
+        """Leave a joint membership that is committed; retire, if a committed one is without us.
 
-    def _retire(self) -> None:
+        A successor that runs already would lose by another entry, or by a rival.
+        """
+        core, membership = self._core, self._core.membership
+        running = self.handover.target if self.handover and self.handover.is_asked else None
+        if membership.voters_old:
+            if running is None:
+                self._append_membership(rules.leave(membership), core.log.last_stamp_ms)
+        elif core.me not in membership.voters:
+            self._retire(running)
+
+    def _retire(self, running: NodeId | None) -> None:
         """Stop leading a cluster that we no longer vote in; let the best successor run."""
         core, followers = self._core, self.followers
         heard_after = core.now - core.settings.election_ms
-        successor = max(
+        successor = running or max(
             core.membership.voters,
             key=lambda peer: (followers[peer].heard_ms > heard_after, followers[peer].match),
         )
@@ -287,8 +294,7 @@ class Leader:
 
     def _maybe_finish_handover(self, target: NodeId, progress: Progress) -> None:
         core = self._core
-        # A joint membership is followed by an entry of ours as soon as it is committed.
-        if progress.match == core.log.last_index and not core.membership.voters_old:
+        if progress.match == core.log.last_index:
             # Its time begins anew: an entry appended while it runs would cost it the election.
             self.handover = Handover(target, core.now + core.settings.election_ms, is_asked=True)
             self._asked_to_run = True

@@ -59,24 +59,49 @@ def test_a_successor_whose_log_is_not_full_is_not_asked_yet() -> None:
     assert not sent(node.ready(), TimeoutNow)
 
 
-@pytest.mark.parametrize("gone", ["n5", "n1"])
-def test_a_successor_is_not_asked_before_it_has_the_entry_that_ends_a_joint_membership(
-    gone: str,
-) -> None:
-    """It would lose against all who have that entry, and its term depose this leader."""
+def removing(gone: str) -> RaftNode:
+    """Return a leader of five that has appended the joint membership by which one goes."""
     everybody = ("n1", "n2", "n3", "n4", "n5")
     node = leader(voters=everybody)
     left = tuple(name for name in everybody if name != gone)
     node.propose_membership(voters=left, learners=(), stamp_ms=0, now=LATE)
-    joint = node.last_index
     node.ready()
+    return node
+
+
+def asked_to_run(node: RaftNode) -> set[str]:
+    return {to for to, message in node.ready().send_now if type(message) is TimeoutNow}
+
+
+@pytest.mark.parametrize("gone", ["n5", "n1"])
+def test_a_joint_membership_is_not_ended_while_a_successor_runs(gone: str) -> None:
+    """It would lose against all who have that entry, and its term depose this leader."""
+    node = removing(gone)
+    joint = node.last_index
     assert node.transfer_to("n2", LATE)
-    for name in ("n2", "n3", "n4"):
-        ack(node, name, index=joint)
-    assert node.last_index == joint + 1
-    assert not sent(node.ready(), TimeoutNow)
-    ack(node, "n2", index=joint + 1)
-    assert [to for to, m in node.ready().send_now if type(m) is TimeoutNow] == ["n2"]
+    ack(node, "n2")
+    assert asked_to_run(node) == {"n2"}, "it may be that only another leader can commit it"
+    ack(node, "n3", "n4")
+    assert node.commit == node.last_index == joint
+    node.wake(LATE + 1_000)
+    assert not node.membership.voters_old, "the handover is given up"
+
+
+def test_nor_when_a_handover_is_given_up_before_it_is_committed() -> None:
+    node = removing("n5")
+    assert node.transfer_to("n2", LATE)
+    node.wake(LATE + 1_000)
+    assert not node.handing_over
+    assert node.membership.voters_old
+
+
+def test_a_leader_that_is_removed_sets_up_no_rival_to_its_successor() -> None:
+    node = removing("n1")
+    ack(node, "n2", "n3", "n4", index=node.last_index)
+    assert node.transfer_to("n4", LATE)
+    ack(node, "n4", "n3", "n2")
+    assert node.leader is None
+    assert asked_to_run(node) == {"n4"}
 
 
 def test_an_heir_that_is_behind_is_sent_long_appends_since_writes_wait_for_it() -> None:
