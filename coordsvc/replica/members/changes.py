@@ -178,9 +178,9 @@ def check_fitness(
     if set(target.voters) == set(voters):
         return
     least = max(1, holding, raft.commit - LAG_ENTRIES_MAX)
-    fit = [
-        name for name in target.voters if name == node or _is_fit(raft, name, heard_after, least)
-    ]
+    fit = [name for name in target.voters if _is_fit(raft, name, heard_after, least)]
+    if node in target.voters and raft.durable_index >= least:
+        fit.append(node)
     for name in target.voters:
         if name not in voters and name not in fit:
             raise RefusedChange(

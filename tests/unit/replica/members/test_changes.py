@@ -120,7 +120,7 @@ def test_who_replaces_another_may_be_where_that_is():
 class Raft:
     """The leader a, as far as fitness is concerned."""
 
-    commit = 20_000
+    commit = durable_index = 20_000
 
     def __init__(self, *voters, **peers):
         self.membership = Membership(voters)

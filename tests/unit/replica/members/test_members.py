@@ -197,6 +197,17 @@ def test_nor_does_one_whose_disk_hangs_though_it_answers_heartbeats(three, asked
     assert change(three, leader, remove=(hung,)).fault is None
 
 
+def test_nor_does_the_leader_if_its_own_disk_hangs(three):
+    leader, (one, other) = three.leader, three.followers
+    client = three.client(leader, 60_000)
+    three.members[leader].slow_disk = True
+    client.put("/before")
+    three.settle()
+    assert change(three, leader, remove=(one,), ms=8_000).fault is not None
+    assert three[other].raft.membership.voters_old == ()
+    assert voters(three, other) == ("a", "b", "c")
+
+
 def test_one_that_catches_up_within_an_election_timeout_is_waited_for(three):
     leader, (slow, other) = three.leader, three.followers
     client = three.client(leader, 60_000)
