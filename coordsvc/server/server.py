@@ -255,10 +255,10 @@ class Server:
     async def _hand_over(self) -> None:
         loop = asyncio.get_running_loop()
         until = loop.time() + HAND_OVER_S
-        if not self.replica.hand_over(monotonic_ms()):
+        raft = self.replica.raft
+        if not (raft.handing_over or self.replica.hand_over(monotonic_ms())):
             return
         self.driver.schedule()
-        raft = self.replica.raft
         # To have stepped down is not enough: the new term may come before the call for our vote.
         while (heir := raft.leader or raft.vote) in (None, self.replica.node):
             if loop.time() >= until:

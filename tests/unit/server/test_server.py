@@ -222,6 +222,14 @@ async def test_a_leader_that_has_stepped_down_stays_until_it_has_an_heir(three, 
     assert log.infos[0] == ("leadership handed over", {"to": heir})
 
 
+async def test_a_stop_waits_for_a_handover_that_is_under_way(three):
+    leader = await three.start_all()
+    leader.log = log = Listening()
+    assert leader.replica.hand_over(monotonic_ms())
+    await leader._hand_over()
+    assert [event for event, _ in log.infos] == ["leadership handed over"]
+
+
 async def test_a_node_that_was_away_catches_up(three):
     leader = await three.start_all()
     away = next(name for name in three.servers if name != leader.settings.node)
