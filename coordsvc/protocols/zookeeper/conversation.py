@@ -390,6 +390,8 @@ class ZooKeeperConversation(Connection):
     def _open(self, answer: bytes) -> None:
         self._stage = OPEN
         self._send(answer)
+        if self._held:  # it came before there was a session, and its answer will vouch for one
+            self._replica.touch(self.session, self._replica.now)
         self._take_held()
 
     def serve(self, read: object) -> None:

@@ -142,6 +142,15 @@ def test_a_greeting_that_waits_is_a_sign_of_life_if_it_has_the_password(house):
         assert touched == due
 
 
+def test_so_is_a_request_behind_the_greeting_once_the_session_stands(house, stranger):
+    touched = []
+    house.replica.touch = lambda session, _now: touched.append(session)
+    stranger.greet()
+    stranger.send(numbers.SET_DATA, records.pack_set_data("/", b"new", -1))
+    assert len(stranger.frames()) == 2
+    assert touched == [stranger.talk.session]
+
+
 @pytest.mark.parametrize(("refusal", "counts"), [(IN_ARREARS, True), (DIFFERS, False)])
 def test_so_is_one_that_is_turned_away_for_a_while(house, refusal, counts):
     old, touched, again = house.guest(), [], Guest(house)
