@@ -6,7 +6,7 @@ import pytest
 
 from coordsvc.base import limits
 from coordsvc.raft.messages import AppendReply, AppendRequest, HeartbeatReply, TimeoutNow
-from coordsvc.raft.node import Refusal
+from coordsvc.raft.node import RaftNode, Refusal
 from tests.scripts.raft_single import LATE, ack, sent
 from tests.unit.raft.test_leader import leader
 

@@ -265,10 +265,11 @@ def test_nobody_is_promoted_who_lacks_the_entry_that_notes_its_folder():
             send(sender, receiver, message, encoder)
 
     cluster.send = send_until_then
+    leader.change_members(MembersChange(promote=("b",)), outcomes.append)
+    cluster.advance(100)  # b has caught up when it has what was committed by now
     cluster.join("b")
     cluster.advance(500)
     assert 0 < cluster["b"].raft.last_index < leader.raft.membership_index
-    leader.change_members(MembersChange(promote=("b",)), outcomes.append)
     cluster.advance(2_000)
     assert "not noted yet" in outcomes[0].text
 
