@@ -260,12 +260,16 @@ class Server:
             return
         self.driver.schedule()
         # To have stepped down is not enough: the new term may come before the call for our vote.
-        while (heir := raft.leader or raft.vote) in (None, self.replica.node):
+        # Nor to have voted, if the heir is to end a joint membership: the old majority may need us.
+        nobody = (None, self.replica.node)
+        while (heir := raft.leader or raft.vote) in nobody or raft.membership.voters_old:
             if loop.time() >= until:
-                self.log.warning("nobody took leadership over: the others will elect one")
-                return
+                break
             await asyncio.sleep(0.01)  # no event tells
-        self.log.info("leadership handed over", to=heir)
+        if heir in nobody:
+            self.log.warning("nobody took leadership over: the others will elect one")
+        else:
+            self.log.info("leadership handed over", to=heir)
 
 
 async def listening(start: Coroutine[None, None, None], address: Address, option: str) -> None:

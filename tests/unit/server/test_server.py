@@ -222,6 +222,32 @@ async def test_a_leader_that_has_stepped_down_stays_until_it_has_an_heir(three, 
     assert log.infos[0] == ("leadership handed over", {"to": heir})
 
 
+async def test_it_stays_on_while_its_heir_may_need_it_to_end_a_joint_membership(three, monkeypatch):
+    def hand_over(replica, now):
+        raft, term = replica.raft, replica.raft.term
+        raft.propose_membership(voters=others, learners=(), stamp_ms=0, now=now)
+        call = VoteRequest(term + 1, False, raft.last_index, term, transfer=True)
+        replica.receive(others[0], call, now)
+        assert raft.vote == others[0]
+        assert raft.membership.voters_old
+        return True
+
+    leader = await three.start_all()
+    raft, loop = leader.replica.raft, asyncio.get_running_loop()
+    async with asyncio.timeout(10):
+        while raft.commit < raft.last_index:  # the members' addresses are being noted
+            await asyncio.sleep(0.01)
+    leader.log = log = Listening()
+    others = [name for name in three.servers if name != leader.settings.node]
+    with monkeypatch.context() as patch:
+        patch.setattr("coordsvc.server.server.HAND_OVER_S", 0.1)
+        patch.setattr(type(leader.replica), "hand_over", hand_over)
+        began = loop.time()
+        await leader._hand_over()
+    assert loop.time() >= began + 0.1
+    assert not log.warnings
+
+
 async def test_a_stop_waits_for_a_handover_that_is_under_way(three):
     leader = await three.start_all()
     leader.log = log = Listening()
