@@ -38,6 +38,14 @@ def newcomer(name, **more):
     return MemberInfo(name, 0, f"{name}:2281", f"{name}:2181", f"{name}:8181", **more)
 
 
+def write_past(cluster, name):
+    """Have the disk of `name` hang, and the others commit a write."""
+    client = cluster.client(cluster.leader, 60_000)
+    cluster.members[name].slow_disk = True
+    client.put("/before")
+    cluster.settle()
+
+
 def test_a_member_is_where_it_says_until_the_membership_tells():
     members = Cluster(known=True, start=False)["b"].members
     assert members.infos()[0].client == "a:2181"
@@ -188,10 +196,7 @@ def test_a_member_that_has_just_died_does_not_count_as_up(three):
 @pytest.mark.parametrize("asked_at", ["leader", "follower"])
 def test_nor_does_one_whose_disk_hangs_though_it_answers_heartbeats(three, asked_at):
     leader, (hung, other) = three.leader, three.followers
-    client = three.client(leader, 60_000)
-    three.members[hung].slow_disk = True
-    client.put("/before")
-    three.settle()
+    write_past(three, hung)
     outcome = change(three, leader if asked_at == "leader" else other, remove=(other,))
     assert outcome.fault is Fault.QUORUM_AT_RISK
     assert change(three, leader, remove=(hung,)).fault is None
@@ -199,10 +204,7 @@ def test_nor_does_one_whose_disk_hangs_though_it_answers_heartbeats(three, asked
 
 def test_nor_does_the_leader_if_its_own_disk_hangs(three):
     leader, (one, other) = three.leader, three.followers
-    client = three.client(leader, 60_000)
-    three.members[leader].slow_disk = True
-    client.put("/before")
-    three.settle()
+    write_past(three, leader)
     assert change(three, leader, remove=(one,), ms=8_000).fault is not None
     assert three[other].raft.membership.voters_old == ()
     assert voters(three, other) == ("a", "b", "c")
@@ -210,10 +212,7 @@ def test_nor_does_the_leader_if_its_own_disk_hangs(three):
 
 def test_one_that_catches_up_within_an_election_timeout_is_waited_for(three):
     leader, (slow, other) = three.leader, three.followers
-    client = three.client(leader, 60_000)
-    three.members[slow].slow_disk = True
-    client.put("/before")
-    three.settle()
+    write_past(three, slow)
     outcomes = ask(three, leader, MembersChange(remove=(other,)))
     three.advance(800)
     three.members[slow].slow_disk = False
