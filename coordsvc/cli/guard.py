@@ -169,7 +169,7 @@ class GuardedChild:
             is_watched = terminal.is_there or self._surveyed
             self._turn(child, woken, survey_at if is_watched else NEVER)
         if code < 0 or terminal.has_hung_up:  # by its 130 a shell may as well tell of a job
-            self._groups |= set(filter(_lives, self._surveyed))
+            self._count_surveyed()
         is_by_key = code - 128 in OF_KEYS and terminal.holder == child.pid
         is_by_hang_up = code - 128 == signal.SIGHUP and terminal.has_hung_up
         if self.lost or self._sent or code < 0 or is_by_key or is_by_hang_up:  # these pass us by
@@ -184,6 +184,10 @@ class GuardedChild:
         elif terminal.was_lent and not self.lost:
             self._surveyed = with_descendants(self._groups | surveyed)
 
+    def _count_surveyed(self) -> None:
+        """Have those end with the child that were seen earlier: their parents may be gone."""
+        self._groups |= set(filter(_lives, self._surveyed))
+
     def _is_foreign(self, group: int) -> bool:
         return group not in self._groups | self._surveyed and _lives(group)
 
@@ -197,6 +201,7 @@ class GuardedChild:
         while self._forward:
             number = self._forward.pop(0)
             self._sent.add(number)
+            self._count_surveyed()
             self._groups = with_descendants(self._groups)  # while their parents live
             _signal(child.pid, number)
             _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it
@@ -237,6 +242,7 @@ class GuardedChild:
             # The lease ends sooner, or has ended, if we stood still meanwhile.
             self._kill_at = min(now + self._grace_ms, self._connection.conversation.lease.end())
             self._tell_heir(child.pid)
+            self._count_surveyed()
             self._find_groups()  # now, for the child may end before what it has started
             self._terminate(child)  # to pass it on is its business
             for group in self._groups:

@@ -30,3 +30,7 @@ def coordctl_lock(
     command = [sys.executable, "-c", program, "--endpoints", server.endpoint]
     server.answers[ops.ACQUIRE] = answer
     return subprocess.Popen([*command, "lock", "/l", "--", "sh", "-c", script], **options)
+
+
+def break_lock(server) -> None:
+    server.push([ops.LOCK_EVENT, "/l", 11, ops.GONE, 0, 20])

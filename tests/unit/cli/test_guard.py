@@ -15,7 +15,7 @@ from coordsvc.cli.child import CannotRunError
 from coordsvc.cli.guard import GuardedChild, NotHeldError
 from coordsvc_client import blocking
 from coordsvc_client.blocking import Connection
-from tests.unit.cli.locking import COORDCTL, JOB, PYTHON, SOON, coordctl_lock
+from tests.unit.cli.locking import COORDCTL, JOB, PYTHON, SOON, break_lock, coordctl_lock
 
 LOYAL = "import sys, time; sys.stdout.write('up'); sys.stdout.flush(); time.sleep(60)"
 SLOWLY = """
@@ -37,10 +37,6 @@ def held(server):
 
 def child_of(held, *command) -> GuardedChild:
     return GuardedChild(*held, [*command], {"COORDSVC_FENCE": "12"})
-
-
-def break_lock(server) -> None:
-    server.push([ops.LOCK_EVENT, "/l", 11, ops.GONE, 0, 20])
 
 
 def test_the_exit_code_is_that_of_the_command(held):

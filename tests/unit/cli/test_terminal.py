@@ -10,7 +10,7 @@ from shlex import quote
 
 import pytest
 
-from tests.unit.cli.locking import JOB, PYTHON, SOON, coordctl_lock
+from tests.unit.cli.locking import JOB, PYTHON, SOON, break_lock, coordctl_lock
 
 SHELL = """
 import fcntl, os, signal, sys, termios, time
@@ -152,6 +152,25 @@ def test_no_job_outlives_the_lock_after_a_hang_up_or_a_key(
         ended = select.select([told], [], [], 10)[0]  # when nobody is left who has this pipe
     assert ended
     assert (tmp_path / "log").read_text() == group
+
+
+@pytest.mark.parametrize("is_lost", [True, False], ids=["lock lost", "told to end"])
+def test_a_job_whose_parent_has_gone_ends_with_a_command_that_catches_sigterm(
+    start, screen, server, tmp_path, is_lost
+):
+    job = f"{PYTHON} -c {quote(JOB)} 0 {tmp_path}/log apart"
+    then = "echo orphaned" if is_lost else "kill $PPID"
+    script = f"trap 'exit 1' TERM; ({job} >&2 & read line); {then}; while :; do sleep 0.05; done"
+    shell = start(script, in_job=SURVEYS, stderr=subprocess.PIPE)
+    with shell.stderr as told:
+        told.readline()
+        screen.wait_for(b"2 found")
+        screen.type(b"\n")
+        if is_lost:
+            screen.wait_for(b"orphaned")
+            break_lock(server)
+        assert shell.wait(10) == (76 if is_lost else 1)
+    assert (tmp_path / "log").read_text() == "apart"
 
 
 @pytest.mark.parametrize(("group", "code"), [("together", 129), ("apart", 130)])
