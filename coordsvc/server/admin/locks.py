@@ -47,7 +47,7 @@ class Locks:
         return [
             web.get("/v1/locks", self.locks),
             web.get("/v1/locks{path:/.*}", self.lock),
-            web.post("/v1/locks{path:/.+}/break", changing(self._access, self.break_)),
+            web.post("/v1/locks{path:/.*}/break", changing(self._access, self.break_)),
             web.post("/v1/fence/check", self.check),
         ]
 

@@ -21,6 +21,9 @@ export function confirm(plan) {
   dialog.showModal();
 }
 
+/** Tell whether a question is shown. */
+export const isAsking = () => dialog.open;
+
 const dismiss = () => dialog.close();
 
 /** An answer may come when the dialog is closed, or asks about something else. */

@@ -1,5 +1,7 @@
 /** Paths of nodes: in addresses of this page and of the server, and on a command line. */
 
+const DOTS = /\/\.\.?(\/|$)/; // no node is so named, and a browser would ask about another
+
 const encoded = (path) => path.split("/").map(encodeURIComponent).join("/");
 
 /** Return where this page shows a node: the address can be passed on. */
@@ -8,7 +10,8 @@ export const linkTo = (path) => `#${encoded(path)}`;
 /** Return the node that an address of this page names; the root if it names none. */
 export function pathIn(hash) {
   try {
-    return normal(decodeURIComponent(hash.slice(1)));
+    const path = normal(decodeURIComponent(hash.slice(1)));
+    return DOTS.test(path) ? "/" : path;
   } catch {
     return "/";
   }
@@ -18,7 +21,7 @@ export function pathIn(hash) {
 export const normal = (text) => `/${text.replace(/^\/+|\/+$/g, "")}`;
 
 /** Return the address at which the server answers about a node: `room` is tree, node or locks. */
-export const at = (room, path) => `v1/${room}${path === "/" ? "" : encoded(path)}`;
+export const at = (room, path) => `v1/${room}${encoded(path)}`;
 
 export const parentOf = (path) => path.slice(0, path.lastIndexOf("/")) || "/";
 

@@ -1,6 +1,6 @@
 /** Sessions: who is connected, what ends with each, and ending one. */
 
-import { confirm } from "./asked.js";
+import { confirm, isAsking } from "./asked.js";
 import { ask, now } from "./asking.js";
 import { ctl } from "./ctl.js";
 import { h, render } from "./dom.js";
@@ -15,6 +15,7 @@ const table = document.querySelector("#sessions tbody");
 const more = document.querySelector("#sessions .more");
 let limit = PAGE;
 let lookAgain = () => {};
+let clicks = 0;
 
 /** Show the sessions, from now on. */
 export function showSessions() {
@@ -60,8 +61,10 @@ function row(session) {
 }
 
 async function askToEnd(id) {
+  const click = ++clicks;
   const session = await ask(`v1/sessions/${id}`).catch(lookAgain); // it has ended, as will be shown
-  if (!session) return;
+  // A late answer must not put another question above the button that somebody is about to press.
+  if (!session || click !== clicks || isAsking()) return;
   confirm({
     title: `End the session of ${visible(session.client || id)}?`,
     about: [

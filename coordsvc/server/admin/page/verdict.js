@@ -23,9 +23,13 @@ export function verdict(cluster, checks) {
     const text = `${cluster.leader} leads, but ${cluster.node} cannot ask it how the others are.`;
     return { level: "care", word: "Not sure", text, more: [...faults, ...notes] };
   }
-  const late = voters.filter((one) => one.up && (one.lag > FAR_BEHIND || one.lag_ms >= LATE_MS));
+  const late = voters.filter((one) => isLate(one) || (one.up && one.lag > FAR_BEHIND));
   const missing = silent.length + late.length; // who is far behind can stand in for nobody yet
   const left = voters.length - silent.length - cluster.quorum;
+  if (left >= 0 && voters.filter(isLate).length > left) {
+    const text = `${up(voters.length, silent)} Too few of them confirm what is written.`;
+    return { level: "bad", word: "Writes wait", text, more: [...faults, ...notes] };
+  }
   const spare = left < 0 ? left : Math.max(0, left - late.length);
   const text = `${up(voters.length, silent)} ${mayFail(spare, voters.length, missing)}`;
   const isWell = missing === 0 && faults.length === 0;
@@ -33,6 +37,8 @@ export function verdict(cluster, checks) {
   const word = { well: "Healthy", care: "Needs a look", bad: "No majority" }[level];
   return { level, word, text, more: [...faults, ...notes] };
 }
+
+const isLate = (member) => member.up && member.lag_ms >= LATE_MS;
 
 function up(voters, silent) {
   if (voters === 1) return "The only member is up.";
@@ -52,7 +58,7 @@ function notesOn(member) {
   if (member.up === false) notes.push(`${member.id} has not been heard from for 3 s or more.`);
   else if (member.lag > FAR_BEHIND) {
     notes.push(`${member.id} is ${counted(member.lag, "entry", "entries")} behind.`);
-  } else if (member.up && member.lag_ms >= LATE_MS) {
+  } else if (isLate(member)) {
     notes.push(`${member.id} has not confirmed what was written 3 s or more ago.`);
   }
   if (member.joins) {

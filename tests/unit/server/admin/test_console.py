@@ -112,6 +112,12 @@ def test_a_path_survives_addresses_and_shells(evaluated):
     assert subprocess.check_output(["sh", "-c", f"printf %s {word}"], text=True) == path
 
 
+def test_an_address_with_dots_names_no_node(evaluated):
+    paths = ("/prod/../x", "/x/.", "/x/%2E%2E", "/x/...", "/.x/y..")
+    named = evaluated("places.js", *(f"it.pathIn('#{path}')" for path in paths))
+    assert named == ["/", "/", "/", "/x/...", "/.x/y.."]
+
+
 def test_the_verdict_counts_who_may_fail(evaluated):
     def cluster(*up, leader="n1", view="leader", **last):
         members = [
@@ -124,7 +130,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         )
 
     disk = json.dumps("[+]leader ok\n[-]log the disk is slow\nnot ok\n")
-    well, less, unknown, none, slow, late, stuck = evaluated(
+    well, less, unknown, none, slow, late, stuck, waiting = evaluated(
         "verdict.js",
         f"it.verdict({cluster(True, True, True)}, '')",
         f"it.verdict({cluster(True, True, False)}, '')",
@@ -133,6 +139,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
         f"it.verdict({cluster(True, True, True)}, {disk})",
         f"it.verdict({cluster(True, True, True, lag=20_000)}, '')",
         f"it.verdict({cluster(True, True, True, lag_ms=3_000)}, '')",
+        f"it.verdict({cluster(True, False, True, lag_ms=3_000)}, '')",
     )
     assert (well["level"], well["text"]) == (
         "well",
@@ -149,6 +156,7 @@ def test_the_verdict_counts_who_may_fail(evaluated):
     assert (late["level"], late["more"]) == ("care", ["n3 is 20,000 entries behind."])
     assert stuck["more"] == ["n3 has not confirmed what was written 3 s or more ago."]
     assert stuck["text"] == late["text"]
+    assert (waiting["level"], waiting["word"]) == ("bad", "Writes wait")
     assert late["text"] == "All 3 members are up. If another fails, nothing can be changed."
 
 
@@ -205,6 +213,14 @@ class TestInABrowser:
         assert asked == ["GET v1/locks/a", "POST v1/locks/a/break"]
         assert list(node.machine.locks.by_path) == ["/b"]
 
+    async def test_a_lock_on_the_root_is_broken(self, node, tab):
+        await node.acquire("/", await node.open_session("rooted"))
+        await tab.until_shown("#locks", "rooted")
+        await tab.click("#locks button")
+        await tab.click(DOES)
+        await tab.until("!document.querySelector('dialog').open")
+        assert not node.machine.locks.by_path
+
     async def test_a_lock_that_passes_on_after_that_look_is_left_alone(self, node, tab, locks):
         await node.acquire("/a", await node.open_session("next"))
         await tab.value("held = 'v1/locks/a/break'")
@@ -240,6 +256,22 @@ class TestInABrowser:
         await tab.until("asked.filter((one) => one.includes('v1/cluster')).length >= 2")
         assert not [each for each in await tab.value("asked") if each.startswith("POST")]
         assert await tab.text("dialog[open] h2") == "Break /b?"
+
+    @pytest.mark.parametrize("then", ["another session", "a lock", "another session, cancelled"])
+    async def test_a_late_answer_asks_no_question(self, node, tab, locks, then):
+        first = await node.open_session("first")
+        await node.open_session("second")
+        await tab.until_shown("#sessions", "second")
+        await tab.value(f"held = 'v1/sessions/{first}'")
+        await tab.click("#sessions tr:nth-last-child(2) button")
+        await tab.until("waiting.length === 1")
+        await tab.click(locks[0] if then == "a lock" else "#sessions tr:last-child button")
+        await tab.until("document.querySelector('dialog').open")
+        if then.endswith("cancelled"):
+            await tab.click(CANCEL)
+        await tab.value("go(); asked.length = 0")
+        await tab.until("asked.filter((one) => one.includes('v1/cluster')).length >= 2")
+        assert "first" not in await tab.text("dialog h2")
 
     async def test_a_token_that_no_header_takes_is_asked_for_again(self, tab, locks):
         await tab.value("import('./console/asking.js').then((it) => it.useToken('a\\u200b'))")
