@@ -209,17 +209,26 @@ def _state(patient: Patient) -> Finding:
         return Finding(
             FAULT,
             f"{wrong}: its state differs, or it sees members disagree",
-            "With a majority it rebuilds itself. If it comes back, replace the machine.",
+            "Outvoted, it rebuilds itself. If it logs that no majority agrees, it may be the one "
+            "that is right: restart and replace nothing before each node's backup is saved.",
+        )
+    mended = patient.where(lambda reading: reading.numbers.get("state_divergences_total", 0) > 0)
+    if mended:
+        return Finding(
+            WARNING,
+            f"{mended}: its state has differed since the start, and was rebuilt",
+            "Please report it with the log. If it happens again, replace the machine.",
         )
     return Finding(OK, "no members disagree")
 
 
 def _room(patient: Patient) -> Finding:
     full = patient.where(lambda reading: reading.numbers.get("disk_alarm", 0) > 0)
-    if full:
+    if full or patient.where(lambda reading: reading.numbers.get("disk_refusal", 0) > 0):
+        whose = full or "one that was not asked"
         return Finding(
             FAULT,
-            f"{full}: little is left; all refuse what makes the state grow",
+            f"{whose}: little is left; all refuse what makes the state grow",
             "Make room beside the data folder, never in it. The alarm ends by itself.",
         )
     failed = patient.where(lambda reading: reading.numbers.get("snapshot_failures_total", 0) > 0)

@@ -97,6 +97,11 @@ GAUGES: Final[tuple[tuple[str, str, Number], ...]] = (
         lambda s: s.replica.health.room.alarm,
     ),
     (
+        "disk_refusal",
+        "Whether this node refuses what makes the state grow, for any member's disk alarm.",
+        lambda s: bool(s.replica.health.room.refusal),
+    ),
+    (
         "state_diverged",
         "Whether this node's state is known to be wrong, or it sees members disagree.",
         lambda s: s.replica.health.differs or s.replica.health.comparing.disputed,
@@ -146,6 +151,11 @@ COUNTERS: Final[tuple[tuple[str, str, Number], ...]] = (
         "sessions_expired",
         "Sessions this node has declared lapsed while it led.",
         lambda s: s.replica.liveness.lapsed_total,
+    ),
+    (
+        "state_divergences",
+        "How often this node's state was found to differ from a majority's.",
+        lambda s: s.replica.health.divergences,
     ),
     (
         "snapshot_failures",

@@ -59,6 +59,12 @@ spec:
       ports:
         - {port: 2281}
         - {port: 8181}
+    # For Prometheus, with your names. Set an admin token first: the port serves backups too.
+    # - from:
+    #     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+    #       podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
+    #   ports:
+    #     - {port: 8181}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

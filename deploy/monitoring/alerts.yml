@@ -94,7 +94,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: its state differs from the others', or it sees members disagree"
-          action: With a majority it rebuilds itself. If it comes back, replace the machine (docs/operations.md).
+          action: >-
+            Outvoted, it rebuilds itself. If it logs that no majority agrees, it may be the one that is right:
+            restart and replace nothing before each node's backup is saved (docs/operations.md).
+
+      - alert: CoordsvcStateHasDiffered # to rebuild it may take less than from one scrape to the next
+        expr: increase(coordsvc_state_divergences_total{job="coordsvc"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: its state was found to differ from a majority's"
+          action: Please report it with the log. If it happens again, replace the machine (docs/operations.md).
 
       - alert: CoordsvcLoopLate
         expr: >-

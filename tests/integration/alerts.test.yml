@@ -58,3 +58,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="CoordsvcWritesWait", severity="critical"}', value: 1}
           - {labels: '{alertname="CoordsvcMemberSilent", severity="warning"}', value: 1}
+  - name: a state differs and is rebuilt between two scrapes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coordsvc", instance="n1"}', values: 1x10}
+      - {series: 'coordsvc_state_diverged{job="coordsvc", instance="n1"}', values: 0x10}
+      - {series: 'coordsvc_state_divergences_total{job="coordsvc", instance="n1"}', values: 0x5 1x4}
+    promql_expr_test:
+      - {eval_time: 5m, expr: ALERTS, exp_samples: []}
+      - eval_time: 8m
+        expr: *firing
+        exp_samples: [{labels: '{alertname="CoordsvcStateHasDiffered", severity="warning"}', value: 1}]

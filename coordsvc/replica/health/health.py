@@ -84,6 +84,8 @@ class Health:
         self.arrears = Arrears(node, raft)
         self.differs = False
         """Whether this state is known to be wrong."""
+        self.divergences = 0
+        """How often a majority has found it so. That it is, lasts only until it is rebuilt."""
         self.halted = False
         """Whether nothing may be applied: the state is wrong, or has made way for a snapshot's."""
         self.heirs_tried: dict[NodeId, int] = {}
@@ -257,6 +259,7 @@ class Health:
             "the state of this replica differs: it stops serving until it is rebuilt",
             index=index, digest=digest, majority=majority,
         )  # fmt: skip
+        self.divergences += 1
         self.condemn(now)
 
     def condemn(self, now: Millis) -> None:

@@ -111,7 +111,9 @@ def test_a_member_that_is_far_behind_is_no_reserve():
 def test_what_a_node_says_of_itself_is_judged():
     for changed, expected in (
         ({"coordsvc_state_diverged": 1}, {"state": FAULT}),
+        ({"coordsvc_state_divergences_total": 1}, {"state": WARNING}),
         ({"coordsvc_disk_alarm": 1}, {"disk room": FAULT}),
+        ({"coordsvc_disk_refusal": 1}, {"disk room": FAULT}),
         ({"coordsvc_snapshot_failures_total": 2}, {"disk room": WARNING}),
         ({"coordsvc_wal_busy_seconds": 11}, {"log syncs": FAULT}),
         ({"process_open_fds": 81}, {"open files": WARNING}),

@@ -34,6 +34,26 @@ async def test_a_state_that_has_made_way_is_not_shown_as_an_empty_one(node, fami
     assert missing == {"nodes", "sessions", "ephemerals", "locks_held", "lock_waiters"}
 
 
+async def test_another_members_disk_alarm_shows_as_a_refusal(node, families):
+    def shown():
+        seen = families()
+        return [seen[PREFIX + name].samples[0].value for name in ("disk_alarm", "disk_refusal")]
+
+    assert shown() == [0, 0]
+    node.server.replica.health.room.told("n2", full=True)
+    assert shown() == [0, 1]
+
+
+async def test_a_state_that_differed_still_shows_when_it_is_rebuilt(node, families):
+    health = node.server.replica.health
+    for _ in range(2):  # told twice, it is one divergence
+        health._found_out(1, 2, 3, 0)
+    health.rebuilt(1)
+    seen = families()
+    assert seen[PREFIX + "state_diverged"].samples[0].value == 0
+    assert seen[PREFIX + "state_divergences"].samples[0].value == 1
+
+
 async def test_buckets_add_up(node, families):
     histogram = node.server.counters.snapshot_seconds
     for seconds in (BOUNDS_S[0], BOUNDS_S[1], 99.0):
