@@ -128,11 +128,14 @@ class Cluster:
         asking = http.client.HTTPConnection(address, timeout=HTTP_S)
         try:
             asking.request("DELETE", f"/v1/sessions/{session}")
-            status = asking.getresponse().status
+            answer = asking.getresponse()
+            said = answer.read().decode(errors="replace")
         finally:
             asking.close()
-        if status != http.client.NO_CONTENT:
+        if answer.status == http.client.NOT_FOUND:
             raise DevError(f"there is no session {session}")
+        if answer.status != http.client.NO_CONTENT:
+            raise DevError(f"the order to end session {session} was answered so: {said}")
 
     def _act(self, action: str, name: str) -> str:
         node = self._node(self.leader() if name == LEADER else name)

@@ -36,6 +36,13 @@ def test_a_session_ends_on_request_and_a_wrong_name_is_told():
             cluster.restart("n2")
 
 
+def test_a_refusal_to_end_a_session_is_not_told_as_none(tmp_path):
+    (token := tmp_path / "token").write_text("a token that the test does not show")
+    cluster = Cluster(nodes=1, options=["--admin-token-file", str(token)])
+    with cluster, pytest.raises(DevError, match=r"answered so: .*token"):
+        cluster.expire(5)
+
+
 def test_a_node_that_does_not_start_is_told_and_leaves_nothing():
     cluster = Cluster(nodes=1, options=["--heartbeat-ms", "none"])
     with pytest.raises(DevError, match="ended with exit code 2") as raised:
