@@ -248,7 +248,7 @@ def check_disposable(path: Path, cluster: str) -> None:
     try:
         foreign = {each.name for each in path.iterdir()} - {*_HARMLESS, _LOG, _SNAPSHOTS, _IDENTITY}
         owner = None
-        with suppress(FileNotFoundError):
+        if os.path.lexists(path / _IDENTITY):
             owner = _parsed(path / _IDENTITY, (path / _IDENTITY).read_bytes()).cluster
         if owner is None and foreign:
             raise SetupError(f"{path}: is no data folder: it holds {min(foreign)!r}")
