@@ -15,7 +15,8 @@ fi
 node=$1 file=$2
 
 if [ -z "${COORDSVC_EVENT:-}" ]; then
-    revision=$(coordctl stat "$node" -o json | sed 's/.*"revision": \([0-9]*\).*/\1/')
+    stat=$(coordctl stat "$node" -o json) # in a pipe, nobody would see that it has failed
+    revision=$(printf '%s\n' "$stat" | sed 's/.*"revision": \([0-9]*\).*/\1/')
     COORDSVC_EVENT=first "$0" "$@"
     exec coordctl watch "$node" --since "$revision" -- "$0" "$@"
 fi
@@ -32,7 +33,8 @@ if [ -e "$file" ]; then # who may read it stays the same
 fi
 until coordctl get -o text "$node" > "$file.new"; do
     # While the cluster is away, go on asking: nobody will tell of this change again.
-    case $? in 5 | 124) sleep 1 ;; *) exit 1 ;; esac
+    code=$?
+    case $code in 5 | 124) sleep 1 ;; *) exit "$code" ;; esac
 done
 mv "$file.new" "$file" # whole or not at all
 "$@"

@@ -149,13 +149,16 @@ def test_what_a_frozen_holder_sends_late_is_refused(shared_cluster, tmp_path):
     assert tokens == sorted(tokens)
 
 
-def test_a_change_is_asked_for_until_the_cluster_answers(tmp_path):
-    (tmp_path / "coordctl").write_text("#!/bin/sh\nmkdir asked && exit 124; printf new")
+@pytest.mark.parametrize(
+    ("event", "first_answer", "code"), [("changed", 124, 0), ("changed", 4, 4), ("", 5, 5)]
+)
+def test_only_for_a_change_an_outage_is_waited_out(tmp_path, event, first_answer, code):
+    (tmp_path / "coordctl").write_text(f"#!/bin/sh\nmkdir asked && exit {first_answer}; printf new")
     (tmp_path / "coordctl").chmod(0o700)
-    variables = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "COORDSVC_EVENT": "changed"}
+    variables = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "COORDSVC_EVENT": event}
     command = (EXAMPLES / "config_reload.sh", "/config/web", "web.conf", "true")
-    subprocess.run(command, env=variables, cwd=tmp_path, check=True, timeout=30)
-    assert (tmp_path / "web.conf").read_text() == "new"
+    assert subprocess.call(command, env=variables, cwd=tmp_path, timeout=30) == code
+    assert [file.read_text() for file in tmp_path.glob("web.conf")] == ([] if code else ["new"])
 
 
 def test_a_file_follows_a_node(shared_cluster, tmp_path):
