@@ -168,7 +168,7 @@ class GuardedChild:
                 self._survey(terminal)
             is_watched = terminal.is_there or self._surveyed
             self._turn(child, woken, survey_at if is_watched else NEVER)
-        if code < 0 or terminal.has_hung_up:  # by its 130 a shell may as well tell of a job
+        if self._sent or code < 0 or terminal.has_hung_up:  # a shell's 130 may be that of a job
             self._count_surveyed()
         is_by_key = code - 128 in OF_KEYS and terminal.holder == child.pid
         is_by_hang_up = code - 128 == signal.SIGHUP and terminal.has_hung_up
@@ -201,7 +201,6 @@ class GuardedChild:
         while self._forward:
             number = self._forward.pop(0)
             self._sent.add(number)
-            self._count_surveyed()
             self._groups = with_descendants(self._groups)  # while their parents live
             _signal(child.pid, number)
             _signal(child.pid, signal.SIGCONT)  # stopped, it would not hear of it

@@ -154,22 +154,30 @@ def test_no_job_outlives_the_lock_after_a_hang_up_or_a_key(
     assert (tmp_path / "log").read_text() == group
 
 
-@pytest.mark.parametrize("is_lost", [True, False], ids=["lock lost", "told to end"])
+@pytest.mark.parametrize(
+    ("first", "then", "code"),
+    [
+        (":", "echo orphaned", 76),
+        (":", "kill $PPID", 1),
+        ("trap 'told=1' TERM; kill $PPID; until [ $told ]; do sleep 0.05; done", "exit 1", 1),
+    ],
+    ids=["lock lost", "told to end", "told before the job began"],
+)
 def test_a_job_whose_parent_has_gone_ends_with_a_command_that_catches_sigterm(
-    start, screen, server, tmp_path, is_lost
+    start, screen, server, tmp_path, first, then, code
 ):
     job = f"{PYTHON} -c {quote(JOB)} 0 {tmp_path}/log apart"
-    then = "echo orphaned" if is_lost else "kill $PPID"
-    script = f"trap 'exit 1' TERM; ({job} >&2 & read line); {then}; while :; do sleep 0.05; done"
+    orphan = f"({job} >&2 & read line)"
+    script = f"trap 'exit 1' TERM; {first}; {orphan}; {then}; while :; do sleep 0.05; done"
     shell = start(script, in_job=SURVEYS, stderr=subprocess.PIPE)
     with shell.stderr as told:
         told.readline()
         screen.wait_for(b"2 found")
         screen.type(b"\n")
-        if is_lost:
+        if code == 76:
             screen.wait_for(b"orphaned")
             break_lock(server)
-        assert shell.wait(10) == (76 if is_lost else 1)
+        assert shell.wait(10) == code
     assert (tmp_path / "log").read_text() == "apart"
 
 
