@@ -122,6 +122,10 @@ class Patient:
         """Return the names of the nodes of which `wrong` is true."""
         return ", ".join(reading.node for reading in self.readings if wrong(reading))
 
+    def showing(self, metric: str) -> str:
+        """Return the names of the nodes at which a metric is above 0."""
+        return self.where(lambda reading: reading.numbers.get(metric, 0) > 0)
+
     def slowest(self, name: str) -> str:
         """Return what 99 of 100 take at most, where that is the longest."""
         longest = max(reading.slowest(name) for reading in self.readings)
@@ -204,7 +208,7 @@ def _behind(patient: Patient) -> Finding:
 
 
 def _state(patient: Patient) -> Finding:
-    wrong = patient.where(lambda reading: reading.numbers.get("state_diverged", 0) > 0)
+    wrong = patient.showing("state_diverged")
     if wrong:
         return Finding(
             FAULT,
@@ -212,7 +216,7 @@ def _state(patient: Patient) -> Finding:
             "Outvoted, it rebuilds itself. If it logs that no majority agrees, it may be the one "
             "that is right: restart and replace nothing before each node's backup is saved.",
         )
-    mended = patient.where(lambda reading: reading.numbers.get("state_divergences_total", 0) > 0)
+    mended = patient.showing("state_divergences_total")
     if mended:
         return Finding(
             WARNING,
@@ -223,15 +227,15 @@ def _state(patient: Patient) -> Finding:
 
 
 def _room(patient: Patient) -> Finding:
-    full = patient.where(lambda reading: reading.numbers.get("disk_alarm", 0) > 0)
-    if full or patient.where(lambda reading: reading.numbers.get("disk_refusal", 0) > 0):
+    full = patient.showing("disk_alarm")
+    if full or patient.showing("disk_refusal"):
         whose = full or "one that was not asked"
         return Finding(
             FAULT,
             f"{whose}: little is left; all refuse what makes the state grow",
             "Make room beside the data folder, never in it. The alarm ends by itself.",
         )
-    failed = patient.where(lambda reading: reading.numbers.get("snapshot_failures_total", 0) > 0)
+    failed = patient.showing("snapshot_failures_total")
     if failed:
         return Finding(
             WARNING,

@@ -121,6 +121,12 @@ def test_what_a_node_says_of_itself_is_judged():
         assert wrong(patient(readings=[reading("n1"), reading("n2", **changed)])) == expected
 
 
+def test_no_node_is_blamed_that_may_be_sound():
+    examined = patient(readings=[reading("n1", coordsvc_state_diverged=1, coordsvc_disk_refusal=1)])
+    assert "replace nothing" in found(examined, "state").advice
+    assert found(examined, "disk room").text.startswith("one that was not asked:")
+
+
 def test_slow_syncs_and_late_timers_are_told_with_whose_they_are():
     slow = read(METRICS.replace('le="0.01"', 'le="0.25"'), 0.0)
     assert found(patient(readings=[slow]), "log syncs").text == "99 of 100 within 250 ms"
