@@ -246,9 +246,10 @@ def check_disposable(path: Path, cluster: str) -> None:
     Its identity may be missing, but must not be unreadable, nor of another cluster than this.
     """
     try:
-        foreign = {each.name for each in path.iterdir()} - {*_HARMLESS, _LOG, _SNAPSHOTS, _IDENTITY}
+        names = {each.name for each in path.iterdir()}
+        foreign = names - {*_HARMLESS, _LOG, _SNAPSHOTS, _IDENTITY}
         owner = None
-        if os.path.lexists(path / _IDENTITY):
+        if _IDENTITY in names:
             owner = _parsed(path / _IDENTITY, (path / _IDENTITY).read_bytes()).cluster
         if owner is None and foreign:
             raise SetupError(f"{path}: is no data folder: it holds {min(foreign)!r}")
